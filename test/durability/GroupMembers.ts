@@ -188,7 +188,8 @@ export const platformaticMember = (parts: MemberParts): GroupMember => {
       // One that cannot join again says so by an event, and its stream stays silent.
       const outside = new Promise<void>((resolve) => consumer.once("error", () => resolve()))
       // A stream that dies while a commit of it is under way leaves that commit without an outcome.
-      await Promise.race([consuming, closed, outside])
+      // Destroyed before its consumer is closed: it would ask that for the leaders of topics that it has let go.
+      await Promise.race([consuming, closed, outside]).finally(() => stream.destroy())
     } catch (failure) {
       log.note(
         `failed: ${failure instanceof Error ? `${failure.message} ${String(failure.cause ?? "")}` : String(failure)}`
