@@ -29,7 +29,6 @@ const DIST = join(ROOT, "dist")
 /** Written last: what stands here is complete. */
 const STAMP = join(DIST, "LICENSES.txt")
 const PACKED_BYTES_MAX = 3_000_000
-/** Loaded where they are installed, never needed. */
 /** Those that are loaded at the start of a broker. */
 const TAKEN = new Set(["node:fs", "node:net", "node:os", "node:path", "node:zlib", "node:module", "node:timers"])
 /** The command line itself, with the few modules of effect that it needs: all that a help page or `cluster dev` loads. */
@@ -50,7 +49,8 @@ const TIMERS: Record<string, [string, string]> = Object.fromEntries(
     [`globalThis.${name}`, ["node:timers", name]]
   ])
 )
-const NATIVE_EXTRAS = ["@node-rs/crc32", "msgpackr-extract"]
+/** Loaded where they are installed, never needed. */
+const NATIVE_EXTRAS = ["msgpackr-extract"]
 
 /**
  * Node's modules are taken as the objects that they are. An `import` of one reads its every export, which loads what Node

@@ -11,7 +11,6 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { CODEC_NAMES, Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { acceptBatch, TURN_UNFOLDED_BYTES_MAX } from "@chronik-effect/server/handlers/IncomingBatch.ts"
 import { compress } from "@chronik-effect/server/io/Compression.ts"
-import { installNativeCrc32c } from "@chronik-effect/server/io/Crc.ts"
 
 const ROUNDS = 7
 const ROUND_MICROS = 30_000
@@ -53,7 +52,6 @@ const microsOf = (batch: Uint8Array): number => {
   return rounds[ROUNDS >> 1]!
 }
 
-installNativeCrc32c()
 console.log(`us a batch        ${SHAPES.map(({ records, bytes }) => `${records} x ${bytes} B`.padStart(14)).join("")}`)
 for (const codec of Object.values(Codec)) {
   const cells = SHAPES.map(({ records, bytes }) => {

@@ -14,7 +14,6 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { brokerError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { installNativeCrc32c } from "@chronik-effect/server/io/Crc.ts"
 import { Effect } from "effect"
 import { DevCluster } from "../support/DevCluster.ts"
 import { plainCopySpeed } from "./PlainCopy.ts"
@@ -84,7 +83,6 @@ const foreground = async (cluster: DevCluster): Promise<Latency> => {
 const shown = ({ p50Ms, p99Ms, maxMs }: Latency): string =>
   `p50 ${p50Ms.toFixed(2)} ms, p99 ${p99Ms.toFixed(2)} ms, at most ${maxMs.toFixed(0)} ms`
 
-installNativeCrc32c()
 const cluster = await DevCluster.start()
 try {
   await cluster.run("topic", "create", FOREGROUND, "--partitions", "8")

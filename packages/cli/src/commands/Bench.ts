@@ -5,7 +5,6 @@ import { randomBytes } from "node:crypto"
 import { writeFileSync } from "node:fs"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { installNativeCrc32c } from "@chronik-effect/server/io/Crc.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import type { Parsed } from "../args/Command.ts"
@@ -26,7 +25,6 @@ export async function bench(parsed: Parsed): Promise<number> {
   const plan = readPlan(parsed)
   const target = bootstrapOf(parsed)
   const quiet = parsed.flags.get("quiet")?.[0] === "true"
-  installNativeCrc32c()
   const results = await withClient(parsed, (client) =>
     Effect.forEach(plan.modes, (mode) => Effect.scoped(measure(client, plan, mode, quiet ? () => {} : say)))
   )

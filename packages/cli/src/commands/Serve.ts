@@ -4,11 +4,10 @@
  * The server is imported here and nowhere else in the command line. It deliberately decides nothing about the node: what is
  * recovered, listened on and supervised is the server's.
  */
-import { existsSync, readdirSync, readFileSync } from "node:fs"
+import { readFileSync } from "node:fs"
 import { flushCompileCache } from "node:module"
-import { join, resolve } from "node:path"
+import { resolve } from "node:path"
 import { DEFAULT_ADMIN, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
-import { installNativeCrc32c } from "@chronik-effect/server/io/Crc.ts"
 import type { RunningNode, StartReport } from "@chronik-effect/server/observe/StartReport.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
@@ -48,14 +47,9 @@ export async function serve(parsed: Parsed): Promise<number> {
   const signals = listenToSignals(config)
   const readyFile = parsed.flags.get("ready-file")?.[0]
   removeReadyFile(readyFile)
-  const isFull = hasMuchToCheck(config.dataDir)
-  if (isFull) installNativeCrc32c()
   const node = await start(config)
   writeReadyFile(readyFile, node.bootstrap)
   announce(config, { ...node.report, version: VERSION })
-  // Behind the start, which it would make 7 ms longer, unless that has to check a long log. Not for brokers inside other programs: whatever is
-  // loaded after a start may find Jest's environment gone.
-  if (!isFull) installNativeCrc32c()
   // Now, not at the exit: a process that is killed would never leave its compiled code for the next start.
   flushCompileCache()
   try {
@@ -63,12 +57,6 @@ export async function serve(parsed: Parsed): Promise<number> {
   } finally {
     removeReadyFile(readyFile)
   }
-}
-
-/** More than one segment of the write-ahead log: their checksums take longer than loading what computes them quickly. */
-const hasMuchToCheck = (dataDir: string): boolean => {
-  const folder = join(dataDir, "wal")
-  return existsSync(folder) && readdirSync(folder).filter((name) => name.endsWith(".wal")).length > 2
 }
 
 const tell = (config: NodeConfigValues, event: ProcessEvent): void => {

@@ -8,10 +8,24 @@
  *
  * One step of the loop takes 16 bytes as four words w0…w3 (w0 mixed with the CRC so far); byte number j of the 16 is looked
  * up in table 15 - j. `(w >>> (8k - 2)) & 0x3fc` is byte k times four, the byte address inside its table.
+ *
+ * Long data is first made short without any table, by `fold(from, window, to, length)`. The polynomial divides
+ * x^209 + x^144 + x^54 + x^39 + x^14 + 1, and so every square of that. So a byte can be taken off the front of the data and
+ * XORed into five later ones, `FOLD_LAGS` further on, and the CRC stays. Seen from the later byte:
+ * `to[i] = from[i] ^ window[i - lag] ^ …`, where `window` holds what was taken off. `length` is a multiple of `FOLD_STEP_BYTES`.
+ * The method is known as Chorba (Sam Russell).
  */
 
 export const TABLE_BYTES = 16 * 1024
 const PAGE_BYTES = 65_536
+
+/** Bytes for each bit of the multiple: so many that the processor has stored a value before it is loaded again. */
+const FOLD_SCALE = 4
+const FOLD_LAGS = [144, 54, 39, 14, 0].map((exponent) => (209 - exponent) * FOLD_SCALE)
+export const FOLD_LAG_MAX = Math.max(...FOLD_LAGS)
+export const FOLD_STEP_BYTES = 64
+/** The longest lag, in whole steps: so much is left for the tables. */
+export const FOLD_REACH_BYTES = Math.ceil(FOLD_LAG_MAX / FOLD_STEP_BYTES) * FOLD_STEP_BYTES
 
 /** Reflected Castagnoli polynomial. */
 const POLYNOMIAL = 0x82f6_3b78
@@ -77,7 +91,7 @@ function xorAll(values: ReadonlyArray<Code>): Code {
   return [...xorAll(values.slice(0, middle)), ...xorAll(values.slice(middle)), ...XOR]
 }
 
-function body(): Code {
+function crcBody(): Code {
   const invert = assign(CRC, local(CRC), constant(-1), XOR)
   const endAfter = (mask: number) => assign(END, local(POSITION), local(LENGTH), constant(mask), AND, ADD)
   const done = [...local(POSITION), ...local(END), ...NOT_LESS, ...breakIf(1)]
@@ -123,18 +137,55 @@ function body(): Code {
   ]
 }
 
+/** What is loaded, XORed and stored at once. */
+interface Lane {
+  readonly bytes: number
+  readonly load: Code
+  readonly xor: Code
+  readonly store: Code
+}
+
+const LANES = {
+  vectors: { bytes: 16, load: [0xfd, 0x00], xor: [0xfd, 0x51], store: [0xfd, 0x0b] },
+  words: { bytes: 8, load: [0x29], xor: [0x85], store: [0x37] }
+} satisfies Record<string, Lane>
+
+function foldBody(lane: Lane): Code {
+  const [from, window, to, length] = [0, 1, 2, 3]
+  const add = (index: number, bytes: number) => assign(index, local(index), constant(bytes), ADD)
+  const load = (index: number, offset: number) => [...local(index), ...lane.load, 0, ...unsigned(offset)]
+  const one = (at: number): Code => [
+    ...local(to),
+    ...load(from, at),
+    ...FOLD_LAGS.flatMap((lag) => [...load(window, FOLD_REACH_BYTES - lag + at), ...lane.xor]),
+    ...[...lane.store, 0, ...unsigned(at)]
+  ]
+  const step = Array.from({ length: FOLD_STEP_BYTES / lane.bytes }, (_, i) => one(i * lane.bytes))
+  const advance = [from, window, to].map((index) => add(index, FOLD_STEP_BYTES))
+  return [
+    // The offset of a load cannot be negative.
+    ...add(window, -FOLD_REACH_BYTES),
+    ...loop(...step, ...advance, add(length, -FOLD_STEP_BYTES), local(length), breakIf(0)),
+    0x0b
+  ]
+}
+
 const section = (id: number, content: Code): Code => [id, ...unsigned(content.length), ...content]
 const name = (text: string): Code => [text.length, ...Array.from(text, (character) => character.charCodeAt(0))]
 
-export function assembleModule(memoryBytes: number): Uint8Array<ArrayBuffer> {
+/** `words` is for processors on which WebAssembly has no vectors. */
+export function assembleModule(memoryBytes: number, lanes: keyof typeof LANES = "vectors"): Uint8Array<ArrayBuffer> {
   const pages = unsigned(memoryBytes / PAGE_BYTES)
-  const code = [1, 5, I32, ...body()]
+  const bodies = [
+    [1, 5, I32, ...crcBody()],
+    [0, ...foldBody(LANES[lanes])]
+  ]
   return Uint8Array.from([
     ...[0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00],
-    ...section(1, [1, 0x60, 3, I32, I32, I32, 1, I32]),
-    ...section(3, [1, 0]),
+    ...section(1, [2, ...[0x60, 3, I32, I32, I32, 1, I32], ...[0x60, 4, I32, I32, I32, I32, 0]]),
+    ...section(3, [2, 0, 1]),
     ...section(5, [1, 1, ...pages, ...pages]),
-    ...section(7, [2, ...name("memory"), 2, 0, ...name("crc"), 0, 0]),
-    ...section(10, [1, ...unsigned(code.length), ...code])
+    ...section(7, [3, ...name("memory"), 2, 0, ...name("crc"), 0, 0, ...name("fold"), 0, 1]),
+    ...section(10, [2, ...bodies.flatMap((code) => [...unsigned(code.length), ...code])])
   ])
 }

@@ -1,7 +1,8 @@
 import * as fc from "fast-check"
-import { afterEach, describe, expect, it } from "vitest"
-import { crc32c, crcMemory, installCrc32c } from "../../src/base/Crc32c.ts"
-import { assembleModule } from "../../src/base/Crc32cModule.ts"
+import { describe, expect, it } from "vitest"
+import { crc32c, crcMemory } from "../../src/base/Crc32c.ts"
+import { BANK_BYTES, CrcBank, FOLDED_BYTES_MIN, OWN_BYTES, WINDOW_BYTES } from "../../src/base/Crc32cBank.ts"
+import { assembleModule, FOLD_REACH_BYTES } from "../../src/base/Crc32cModule.ts"
 import { Prng } from "../../src/base/Prng.ts"
 
 /** Bit by bit, straight from the definition. */
@@ -16,8 +17,6 @@ function reference(bytes: Uint8Array): number {
 
 const ascii = (text: string) => new TextEncoder().encode(text)
 const region = crcMemory(300_000)
-
-afterEach(() => installCrc32c(undefined))
 
 describe("golden vectors", () => {
   it.each([
@@ -102,35 +101,30 @@ describe("memory", () => {
   })
 })
 
-describe("module", () => {
-  it("is valid WebAssembly of a few hundred bytes", () => {
-    const module = assembleModule(64 * 1024 * 1024)
-    expect(WebAssembly.validate(module)).toBe(true)
-    expect(module.length).toBeLessThan(1000)
+describe.each(["vectors", "words"] as const)("folding by %s", (lanes) => {
+  const bank = new CrcBank(new WebAssembly.Module(assembleModule(BANK_BYTES, lanes)))
+  const bytes = new Prng(3).bytes(4 * WINDOW_BYTES)
+  const inside = new Uint8Array(bank.buffer, OWN_BYTES, bytes.length)
+  inside.set(bytes)
+
+  it("every length around those at which it begins and takes another window; the data stays", () => {
+    for (const edge of [FOLDED_BYTES_MIN, WINDOW_BYTES + FOLD_REACH_BYTES, 2 * WINDOW_BYTES + FOLD_REACH_BYTES]) {
+      for (let end = edge - 70; end < edge + 140; end++) {
+        const expected = reference(bytes.subarray(3, end))
+        expect([bank.crc(bytes, 3, end, 0, false), bank.crc(inside, 3, end, 0, true)]).toEqual([expected, expected])
+      }
+    }
+    expect(inside).toEqual(bytes)
+  })
+
+  it("goes on from the CRC of what came before", () => {
+    const whole = reference(bytes)
+    fc.assert(
+      fc.property(fc.nat(bytes.length), (cut) => {
+        expect(bank.crc(inside, cut, bytes.length, bank.crc(bytes, 0, cut, 0, false), true)).toBe(whole)
+      })
+    )
   })
 })
 
-describe("native", () => {
-  it("takes over large inputs only, and gives just the range", () => {
-    const seen: Array<number> = []
-    installCrc32c((bytes) => {
-      seen.push(bytes.length)
-      return reference(bytes)
-    })
-    seen.length = 0
-    const bytes = new Prng(3).bytes(5000)
-    expect(crc32c(bytes, 100, 4000)).toBe(reference(bytes.subarray(100, 4000)))
-    expect(crc32c(bytes, 100, 140)).toBe(reference(bytes.subarray(100, 140)))
-    expect(seen).toEqual([3900])
-  })
-
-  it("negative results are made unsigned; a wrong implementation is refused", () => {
-    installCrc32c((bytes) => reference(bytes) | 0)
-    const ones = new Uint8Array(1000).fill(0xff)
-    expect(crc32c(ones, 0, 1000)).toBe(reference(ones))
-    expect(() => installCrc32c(() => 0)).toThrow("another checksum")
-    expect(crc32c(ones, 0, 1000)).toBe(reference(ones))
-  })
-})
-
-declare const WebAssembly: { validate(bytes: Uint8Array<ArrayBuffer>): boolean }
+declare const WebAssembly: { readonly Module: new (bytes: Uint8Array<ArrayBuffer>) => object }
