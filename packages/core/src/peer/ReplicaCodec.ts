@@ -117,6 +117,15 @@ export const decodeReplicaMessages = (
   while (input.remaining > 0) take(readMessage(input, from, to))
 }
 
+/** With bytes of their own, for who keeps them beyond the call that brought them. */
+export const ownedBatches = (batches: ReadonlyArray<Batch<Uint8Array>>): ReadonlyArray<Batch<Uint8Array>> =>
+  batches.map((batch) => ({ ...batch, data: new Uint8Array(batch.data) }))
+
+export const ownedFrame = (frame: Frame<Uint8Array>): Frame<Uint8Array> => ({
+  ...frame,
+  batches: ownedBatches(frame.batches)
+})
+
 /** Each message is made at once, with all its fields: copying parts of it into a whole costs more than reading them. */
 const readMessage = (input: Reader, from: ReplicaId, to: ReplicaId): ReplicaMessage<Uint8Array> => {
   const tag = TAGS[input.int8()]
@@ -179,7 +188,7 @@ const readFrame = (
     heldByAll: input.int64(),
     uncleanEpoch: input.int32(),
     bulk: input.bool(),
-    startState: input.nullableByteString() ?? undefined,
+    startState: input.nullableByteString()?.slice(),
     markers,
     batches
   }

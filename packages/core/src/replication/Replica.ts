@@ -242,7 +242,7 @@ export class Replica<D> {
     else this.#enter(nowMs, assignment)
     this.#reportAhead()
     const parked = this.#parked
-    if (parked !== undefined && !this.#early(parked.frame)) {
+    if (parked !== undefined && !this.isEarly(parked.frame)) {
       this.#parked = undefined
       this.#frame(nowMs, parked.frame)
     }
@@ -416,7 +416,7 @@ export class Replica<D> {
     const newest = Math.max(promised, epoch)
     // Rule 9: nothing below the promise is accepted, whoever the metadata names.
     if (frame.epoch < newest) return this.#answer(frame.from, { _tag: "Refusal", epoch: frame.epoch, promised: newest })
-    if (this.#early(frame)) {
+    if (this.isEarly(frame)) {
       if (this.#parked !== undefined && isOlder(frame, this.#parked.frame)) return
       // The first frame's time counts: a leader that asks again does not put off the answer.
       const untilMs = this.#parked?.untilMs ?? nowMs + this.#seat.options.metadataWaitMs
@@ -431,8 +431,9 @@ export class Replica<D> {
   /**
    * Of an epoch or a version that the metadata here does not show yet. A frame of a version ahead may be for the next life of this
    * replica: it was removed and added again, and its log is to begin anew. What the old life acknowledged would be lost with it.
+   * Only such a frame is kept beyond `receive`.
    */
-  #early(frame: Frame<D>): boolean {
+  isEarly(frame: Frame<D>): boolean {
     const { epoch } = this
     return frame.epoch > epoch || (frame.epoch === epoch && frame.session > (this.#assignment?.configVersion ?? -1))
   }

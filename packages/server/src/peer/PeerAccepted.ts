@@ -65,7 +65,7 @@ export class PeerAccepted {
   }
 
   #frame(type: number, bytes: Uint8Array, start: number, end: number): void {
-    if (this.peer === undefined) return this.#handshake(bytes.subarray(start, end))
+    if (this.peer === undefined) return this.#handshake(bytes.slice(start, end))
     if (type === FrameType.Ping) this.#socket.writeAll(PONG)
     else if (type === FrameType.Payload) this.#events.message(this.peer.node, this.kind, bytes, start, end)
   }

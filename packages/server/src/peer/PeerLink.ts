@@ -138,7 +138,7 @@ export class PeerLink implements Turnable {
       const caller = new Caller(credentials, peer.node)
       const frames = new IncomingFrames((type, bytes, start, stop) => {
         this.#answered = true
-        if (type === FrameType.Handshake) this.#handshake(caller.receive(bytes.subarray(start, stop)), end, welcomed)
+        if (type === FrameType.Handshake) this.#handshake(caller.receive(bytes.slice(start, stop)), end, welcomed)
       })
       const connected = yield* Effect.result(
         connectSocket(

@@ -231,7 +231,7 @@ const make = (options: PeerLinksOptions) =>
           links.hurry(peer.node)
         },
         message: (from, kind, bytes, start, end) => {
-          if (kind === "calls") call(from, bytes.subarray(start, end))
+          if (kind === "calls") call(from, bytes.slice(start, end))
           else decodeReplicaMessages(bytes, start, end, (message) => links.handler.receive(from, "replica", message))
         },
         drained: () => links.handler.drained(),
@@ -264,7 +264,7 @@ const make = (options: PeerLinksOptions) =>
       unsentBytes: (to) => links.reached.get(to)?.replicas.unsentBytes ?? 0,
       isConnected: (to) => {
         const peer = links.reached.get(to)
-        return peer !== undefined && peer.calls.open && peer.replicas.open
+        return peer?.calls.open === true && peer.replicas.open
       },
       hasEnded: (to) => links.hasEnded(to),
       handle: (handler) => {

@@ -30,7 +30,7 @@ export interface PeerIdentity {
 
 /** Who takes what comes in: called synchronously, one call at a time. Must not throw. */
 export interface PeerHandler {
-  /** The bytes of a `replica` message's batches stay as they are for as long as somebody holds them. */
+  /** The bytes of a `replica` message's batches are lent for this call: who keeps them, copies (`ownedFrame`). */
   readonly receive: <Lane extends PeerLane>(from: number, lane: Lane, message: PeerLanes[Lane]) => void
   /** Both connections on which this node sends to the peer stand. Told again after each reconnect. */
   readonly connected: (peer: PeerIdentity) => void

@@ -7,6 +7,7 @@
  *
  * Bounded: what is beyond `HELD_BYTES_MAX` is dropped as on a broken connection, and its leader sends it again.
  */
+import { ownedFrame } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { Frame } from "@chronik-effect/core/replication/Frame.ts"
 import { Effect, Queue, type Scope } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
@@ -47,8 +48,8 @@ export class FrameQueue {
     const bytes = bytesOf(frame)
     if (this.#heldBytes + bytes > HELD_BYTES_MAX) return
     this.#heldBytes += bytes
-    if (before !== undefined) return void before.push(frame)
-    this.#held.set(key, [frame])
+    if (before !== undefined) return void before.push(ownedFrame(frame))
+    this.#held.set(key, [ownedFrame(frame)])
     if (this.#held.size === 1) Queue.offerUnsafe(this.#stalls, undefined)
   }
 

@@ -16,7 +16,9 @@ export interface HistoryReader {
 }
 
 export const PIECE_BYTES = 1024 * 1024
-const TURN_PIECES_MAX = 2
+const TURN_BYTES_MAX = 2 * PIECE_BYTES
+/** What a read counts for at least. The slower of two followers lacks a few committed records of every partition, all the time. */
+const READ_BYTES_MIN = 4 * 1024
 export const PEER_BYTES_MAX = 16 * PIECE_BYTES
 
 interface Peer {
@@ -33,12 +35,13 @@ export class HistoryReads {
   readonly #peers = new Map<number, Peer>()
   /** Who had a piece in this turn: one each, so that all get on. */
   readonly #served = new Set<HistoryReader>()
+  #turnBytes = 0
   #isTurnEnding = false
 
   /** False: not now; the reader is told when. */
   mayRead(reader: HistoryReader, peer: number): boolean {
     const state = this.#peer(peer)
-    if (this.#served.size < TURN_PIECES_MAX && !this.#served.has(reader) && state.bytes < PEER_BYTES_MAX) return true
+    if (this.#hasRoomFor(1) && !this.#served.has(reader) && state.bytes < PEER_BYTES_MAX) return true
     state.waiting.add(reader)
     state.told.delete(reader)
     return false
@@ -52,6 +55,7 @@ export class HistoryReads {
     state.under.set(reader, (state.under.get(reader) ?? 0) + bytes)
     state.bytes += bytes
     this.#served.add(reader)
+    this.#turnBytes += Math.max(bytes, READ_BYTES_MIN)
     this.#endTurn()
   }
 
@@ -77,12 +81,16 @@ export class HistoryReads {
   /** As many as this turn has pieces for. Whoever had one is looked at when the turn is over: he would only ask again. */
   #wake(state: Peer, peer: number): void {
     for (const reader of state.waiting) {
-      if (this.#served.size + state.told.size >= TURN_PIECES_MAX) break
+      if (!this.#hasRoomFor(state.told.size + 1)) break
       if (this.#served.has(reader) || state.told.has(reader)) continue
       state.told.add(reader)
       reader.readable(peer)
     }
     if (state.told.size > 0) this.#endTurn()
+  }
+
+  #hasRoomFor(pieces: number): boolean {
+    return this.#turnBytes + pieces * PIECE_BYTES <= TURN_BYTES_MAX
   }
 
   #peer(peer: number): Peer {
@@ -100,6 +108,7 @@ export class HistoryReads {
     nextRound(() => {
       this.#isTurnEnding = false
       this.#served.clear()
+      this.#turnBytes = 0
       for (const { waiting, told } of this.#peers.values()) {
         // They had nothing to read.
         for (const reader of told) waiting.delete(reader)

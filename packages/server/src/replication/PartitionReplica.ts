@@ -8,6 +8,7 @@ import { unreachable } from "@chronik-effect/core/base/Assert.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import type { LogRead, ReplicaShell } from "@chronik-effect/core/node/HostedReplica.ts"
+import { ownedBatches } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import {
   baseOffset as baseOffsetOf,
   endOffset as endOffsetOf,
@@ -74,18 +75,29 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
 
   write(sequence: number, write: ReplicaWrite<Uint8Array>): void {
     const { writes } = this.#parts
-    if (write._tag === "Batches" && !writes.isWaiting && this.#appendNext(write, sequence)) return
-    writes.put(this.#attempt(sequence, write))
+    if (write._tag !== "Batches" && write._tag !== "Bulk") return writes.put(this.#attempt(sequence, write))
+    const { batches } = write
+    let taken = 0
+    if (write._tag === "Batches" && !writes.isWaiting) {
+      taken = this.#appendNext(write, sequence)
+      if (taken > 0 && batches[taken - 1]!.endOffset === write.endOffset) return
+    }
+    // The rest may have to wait, and its bytes are only lent.
+    writes.put(this.#attempt(sequence, { ...write, batches: ownedBatches(batches.slice(taken)) }))
   }
 
-  /** What nearly every write is: one batch that continues the log as it stands. False: it is not, or there is no room. */
+  /** What nearly every write is: batches that continue the log as it stands. Answers how many did so, and found room. */
   #appendNext(
     { batches, endOffset }: Extract<ReplicaWrite<Uint8Array>, { _tag: "Batches" }>,
     sequence: number
-  ): boolean {
-    const batch = batches[0]
-    if (batches.length !== 1 || batch!.endOffset !== endOffset) return false
-    return batch!.baseOffset === this.#store.logEndOffset && this.#appendOne(batch!, sequence)
+  ): number {
+    let taken = 0
+    for (const batch of batches) {
+      if (batch.baseOffset !== this.#store.logEndOffset) break
+      if (!this.#appendOne(batch, batch.endOffset === endOffset ? sequence : 0)) break
+      taken++
+    }
+    return taken
   }
 
   /** Each step may be done again: what is there already is not written twice. */
@@ -211,8 +223,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     const isHistory = from < this.partition.highWatermark
     const { history } = this.#parts
     if (isHistory && !history.mayRead(this, node)) return undefined
-    const maxBytes = isHistory ? Math.min(plan.maxBytes, PIECE_BYTES) : plan.maxBytes
-    const read = this.#store.read(from, limit, maxBytes, true)
+    const read = this.#store.read(from, limit, Math.min(plan.maxBytes, PIECE_BYTES), true)
     if (isHistory) history.wasRead(this, node, read.bytes)
     if (read.cold !== undefined) {
       const asked = { from, read: undefined }

@@ -12,6 +12,7 @@ import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { frameProblem } from "@chronik-effect/core/node/FrameCheck.ts"
 import { Hosting, type HostingPorts } from "@chronik-effect/core/node/Hosting.ts"
 import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
+import { ownedFrame } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { ReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import type { Acknowledgement, Frame, ReplicaMessage } from "@chronik-effect/core/replication/Frame.ts"
 import { Effect } from "effect"
@@ -80,7 +81,9 @@ export class Replication implements Turnable {
     })
     writes.onRoom = () => this.wake()
     frames.take = (frame) => {
-      if (this.#isSound(frame)) this.#take(frame)
+      if (!this.#isSound(frame)) return
+      const isKept = this.hosting.get(frame.topicId, frame.partition)?.replica.isEarly(frame) === true
+      this.#take(isKept ? ownedFrame(frame) : frame)
     }
   }
 

@@ -93,6 +93,19 @@ describe("frames that cannot be taken yet", () => {
       expect(taken.at(-1)).toBe("0:2")
     }))
 
+  it("keep their bytes when the connection's memory is used again", () =>
+    withQueue(async ({ queue, log, progress }) => {
+      const seen: Array<number> = []
+      queue.take = ({ batches }) => void seen.push(...batches[0]!.data)
+      log.waiting = true
+      const memory = new Uint8Array(1)
+      for (const i of [1, 2]) queue.receive(frameOf(0, i, true, memory.fill(i)))
+      memory.fill(0)
+      log.waiting = false
+      await progress()
+      expect(seen).toEqual([1, 2])
+    }))
+
   it("cost a bounded number of bytes while the disk takes nothing, however much is sent", () =>
     withQueue(async ({ queue, log, taken, progress }) => {
       log.waiting = true

@@ -64,6 +64,16 @@ class Log implements HistoryReader {
 }
 
 describe("what replicas that catch up are sent", () => {
+  it("leaves in one turn where a follower lacks a little of many logs, though not of thousands", () => {
+    const node = new Node()
+    let served = 0
+    for (let log = new Log(node); served < 5_000 && node.reads.mayRead(log, 3); log = new Log(node), served++) {
+      node.reads.wasRead(log, 3, 170)
+    }
+    expect(served).toBeGreaterThan(200)
+    expect(served).toBeLessThan(1_000)
+  })
+
   it.each([1, 2, 40])(
     "is bounded for each peer, in a turn of the loop too, and all of %i logs get on",
     async (count) => {

@@ -40,7 +40,7 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
     const replica = new PartitionReplica(partition as unknown as Partition, parts)
     let sequence = 0
     const write = (one: ReplicaWrite<Uint8Array>) => replica.write(++sequence, one)
-    return { store, replica, write }
+    return { store, replica, write, writes }
   })
 
 /** What a follower would be sent: [base, end) of each batch. */
@@ -96,6 +96,26 @@ describe("a replica's log", () => {
           ])
           expect(store.stream).toBe(1)
           yield* again.close
+        })
+      )
+    ))
+
+  it("gets the bytes that came, when they wait for room and the connection's memory is used again", () =>
+    run(
+      Effect.scoped(
+        Effect.gen(function* () {
+          const world = yield* start(new DiskFaulty(3).service)
+          const { store, write, writes } = yield* replicaOn(world)
+          let hasRoom = false
+          writes.put(() => hasRoom)
+          const batch = batchAt(0, 2)
+          const came = batch.data.slice()
+          write({ _tag: "Batches", batches: [batch], endOffset: 2 })
+          batch.data[batch.data.length - 2]! ^= 0xff
+          hasRoom = true
+          yield* writes.written
+          expect(store.read(0, 2, 1_000, true).slices).toEqual([came])
+          yield* world.close
         })
       )
     ))

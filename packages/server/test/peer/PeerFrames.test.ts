@@ -1,0 +1,44 @@
+import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "@chronik-effect/server/peer/PeerFrames.ts"
+import { describe, expect, it } from "vitest"
+
+const NOISE = new Prng(1).bytes(3_100_000)
+
+/** Sends payloads of these sizes in reads of at most `readBytes`; answers which memories were read into. */
+const carry = (sizes: ReadonlyArray<number>, readBytes: number): ReadonlyArray<ArrayBufferLike> => {
+  const payloads = sizes.map((size, i) => NOISE.subarray(i, i + size))
+  const wire = concatBytes(payloads.flatMap((payload) => frame(FrameType.Payload, [payload])))
+  let received = 0
+  const frames = new IncomingFrames((_type, bytes, start, end) => {
+    expect(Buffer.compare(bytes.subarray(start, end), payloads[received++]!)).toBe(0)
+  })
+  frames.maxBytes = FRAME_BYTES_MAX
+  const memories = new Set<ArrayBufferLike>()
+  for (let at = 0; at < wire.length; ) {
+    const target = frames.target()
+    const piece = wire.subarray(at, at + Math.min(target.length, readBytes))
+    if (piece.length === 0) throw new Error("there is no room for a read")
+    memories.add(target.buffer)
+    target.set(piece)
+    frames.read(piece.length)
+    at += piece.length
+  }
+  expect(received).toBe(sizes.length)
+  return [...memories.add(frames.target().buffer)]
+}
+
+describe("frames of a peer", () => {
+  it.each([37, 4_096, 65_537, 10_000_000])("come whole by reads of %i bytes", (readBytes) => {
+    carry([0, 1, 4_080, 4_091, 9, 262_139, 262_140, 3, 3_000_000, 70, 1_000_000, 100_000], readBytes)
+  })
+
+  it("are read into the same memory again and again", () => {
+    const sizes = Array.from({ length: 60 }, (_, i) => [1_000_000, 300, 130_000][i % 3]!)
+    expect(carry(sizes, 200_000).length).toBeLessThan(4)
+  })
+
+  it("do not keep the memory of a very large one", () => {
+    expect(carry([3_000_000], 200_000).at(-1)!.byteLength).toBeLessThan(300_000)
+  })
+})
