@@ -34,11 +34,8 @@ const TAKEN = new Set(["node:fs", "node:net", "node:os", "node:path", "node:zlib
 /** The command line itself, with the few modules of effect that it needs: all that a help page or `cluster dev` loads. */
 const LINE =
   /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(Starter|Flags)|dev\/DevLink|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/config\/(Listeners|NodeDefaults)|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
-/** What every command that talks to somebody loads: not what only the admin port and its clients use. */
-const BASE = /\/node_modules\/effect\/(?!dist\/(http|observability|rpc|socket|workers)\/)/
-/** Not who answers on the admin port or lets clients log in: that is loaded where it is needed. */
-const NODE =
-  /\/packages\/(core|server)\/src\/(?!(admin|security)\/)|\/cli\/src\/(commands\/(Serve|Explain)|render\/banner)/
+/** A node alone, with all that it imports: what only clusters, the admin port and logins need is loaded with them. */
+const NODE = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/Serve\.ts/
 /**
  * The timers of Node itself, taken when the package is loaded. A broker that runs inside a test must not stand still when the
  * test replaces the global ones by fake ones, and some test environments have no `setImmediate` at all.
@@ -138,14 +135,14 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     dir: DIST,
     format: "cjs",
     // Names stay: a stack in a bug report should say where it was. Measured, mangling wins no start-up time.
-    minify: { compress: true, mangle: false, codegen: { removeWhitespace: true } },
+    // One character beyond ASCII would make V8 keep the whole text in two bytes each.
+    minify: { compress: true, mangle: false, codegen: { removeWhitespace: true, asciiOnly: true } },
     entryFileNames: "[name].cjs",
     chunkFileNames: "chunks/[name]-[hash].cjs",
-    // Every file costs a start half a millisecond: what a broker needs comes in three, the command line, effect and the node.
+    // Every file costs a start half a millisecond: what a broker needs comes in two, the command line and the node.
     codeSplitting: {
       groups: [
-        { name: "line", test: LINE, priority: 3 },
-        { name: "base", test: BASE, priority: 2 },
+        { name: "line", test: LINE, priority: 2 },
         { name: "node", test: NODE, priority: 1 }
       ]
     },
@@ -163,6 +160,14 @@ function checkImports(chunks: ReadonlyArray<OutputChunk>): void {
         own.has(name) || name.startsWith("node:") || builtinModules.includes(name) || NATIVE_EXTRAS.includes(name)
       if (!known) throw new Error(`${chunk.fileName} still imports "${name}": the package would need a dependency.`)
     }
+  }
+}
+
+/** One import is enough to make every start load it. */
+function checkStart(chunks: ReadonlyArray<OutputChunk>): void {
+  const loaded = chunks.filter(({ name }) => name === "line" || name === "node").flatMap(({ moduleIds }) => moduleIds)
+  if (loaded.some((id) => id.endsWith("/effect/dist/Schema.js"))) {
+    throw new Error("A node alone would load effect/Schema at its start: import what uses it where it is needed.")
   }
 }
 
@@ -271,6 +276,7 @@ rmSync(DIST, { recursive: true, force: true })
 mkdirSync(DIST, { recursive: true })
 const chunks = await bundle()
 checkImports(chunks)
+checkStart(chunks)
 await testingEntry()
 await layersEntry()
 await adminEntries()

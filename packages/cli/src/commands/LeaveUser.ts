@@ -4,7 +4,8 @@
  */
 import { chownSync, existsSync, mkdirSync, renameSync, statSync, watch, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { encodeLeftUser, LEFT_USERS, leftUserFile } from "@chronik-effect/core/security/LeftUser.ts"
+import { LEFT_USERS } from "@chronik-effect/core/security/Credentials.ts"
+import { encodeLeftUser, leftUserFile } from "@chronik-effect/core/security/LeftUser.ts"
 import { newSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/server/io/ScramKeys.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"

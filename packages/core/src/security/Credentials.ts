@@ -29,3 +29,6 @@ export interface DelegationToken {
   readonly maxMs: number
   readonly expiresMs: number
 }
+
+/** The folder of a data directory in which users are left for its broker (`LeftUser`). */
+export const LEFT_USERS = "new-users"

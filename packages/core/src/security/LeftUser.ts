@@ -7,8 +7,6 @@
 import { Result, Schema } from "effect"
 import type { ScramCredential, ScramMechanism } from "./Credentials.ts"
 
-export const LEFT_USERS = "new-users"
-
 const Base64 = Schema.Uint8ArrayFromBase64
 
 const LeftUserSchema = Schema.fromJsonString(

@@ -2,7 +2,9 @@
  * Takes in the users that the machine's own administrator has left in the data directory (`core/security/LeftUser`): before anybody is
  * served, and whenever another one comes.
  */
-import { decodeLeftUser, LEFT_USERS } from "@chronik-effect/core/security/LeftUser.ts"
+
+import { LEFT_USERS } from "@chronik-effect/core/security/Credentials.ts"
+import { decodeLeftUser } from "@chronik-effect/core/security/LeftUser.ts"
 import { Effect, Queue } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
 import { Disk, DiskError, readWhole } from "../io/Disk.ts"

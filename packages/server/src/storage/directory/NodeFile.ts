@@ -11,7 +11,7 @@
  * sentence, since a directory that is taken for an empty one would forget what the node has promised.
  */
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
-import { Data, Effect, Random, Schema } from "effect"
+import { Data, Effect, Predicate, Random } from "effect"
 import { Disk, DiskError, readWhole, writeWhole } from "../../io/Disk.ts"
 
 /** What this program makes of every directory; `Migration` has the steps to it. */
@@ -20,14 +20,13 @@ export const FORMAT = 6
 export const FORMAT_OLDEST = 2
 export const NODE_FILE = "node.json"
 
-const NodeFileSchema = Schema.Struct({
-  format: Schema.Int,
-  clusterId: Schema.String,
-  nodeId: Schema.Int,
-  directoryId: Schema.String,
-  incarnation: Schema.Int
-})
-export type NodeFile = typeof NodeFileSchema.Type
+export interface NodeFile {
+  readonly format: number
+  readonly clusterId: string
+  readonly nodeId: number
+  readonly directoryId: string
+  readonly incarnation: number
+}
 
 export class NodeFileRefused extends Data.TaggedError("NodeFileRefused")<{
   readonly path: string
@@ -49,7 +48,11 @@ export interface NodeIdentity {
   readonly hasPeers?: boolean
 }
 
-const decode = Schema.decodeUnknownResult(NodeFileSchema)
+/** No Schema: a node alone would load it for these five fields only, at each start. */
+const isNodeFile = (json: unknown): json is NodeFile =>
+  Predicate.isObject(json) &&
+  [json.format, json.nodeId, json.incarnation].every(Number.isSafeInteger) &&
+  [json.clusterId, json.directoryId].every(Predicate.isString)
 
 /** Opens or formats the directory and begins a new incarnation. */
 export const openNodeFile: (
@@ -97,11 +100,10 @@ const read = Effect.fnUntraced(function* (disk: Disk["Service"], path: string) {
     const reason = `it has format ${format}, and this program knows formats ${FORMAT_OLDEST} to ${FORMAT}. ${advice}.`
     return yield* new NodeFileRefused({ path, reason })
   }
-  const decoded = decode(json)
-  if (decoded._tag === "Failure") {
+  if (!isNodeFile(json)) {
     return yield* new NodeFileRefused({ path, reason: "fields are missing. Restore it, or format the directory anew." })
   }
-  return decoded.success
+  return json
 })
 
 const formatted = Effect.fnUntraced(function* (identity: NodeIdentity) {

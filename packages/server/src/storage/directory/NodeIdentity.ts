@@ -4,7 +4,7 @@
  * The lock comes first and goes last. A directory that holds somebody else's files is refused: a broker that is started in
  * the wrong place must not mix its files with theirs.
  */
-import { LEFT_USERS } from "@chronik-effect/core/security/LeftUser.ts"
+import { LEFT_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { Context, Effect, Layer } from "effect"
 import { type DirectoryLocked, type LockImpossible, lockDirectory } from "../../io/DirectoryLock.ts"
 import { Disk, DiskError } from "../../io/Disk.ts"
