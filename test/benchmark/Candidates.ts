@@ -26,6 +26,8 @@ export const TOPICS = {
   bench: "bench",
   /** The same, and Kafka fsyncs each append. */
   sync: "sync",
+  /** 64 partitions that keep everything. */
+  kept: "kept",
   fetch: "fetch",
   endToEnd: "e2e",
   one: "bench-1",
@@ -107,14 +109,17 @@ async function up(
   return { name, port, startMs, ...costsOf(child), stop: stopping(child) }
 }
 
-const serveArgs = (folder: string, port: number): ReadonlyArray<string> => [
+/** So that old segments go while the benchmark runs: the same for both brokers. */
+const RETENTION = ["log.retention.check.interval.ms=1000", "log.segment.delete.delay.ms=500"]
+export const KAFKA_RETENTION = [...RETENTION, "log.initial.task.delay.ms=1000"]
+
+export const serveArgs = (folder: string, port: number): ReadonlyArray<string> => [
   "serve",
   "--kafka-port",
   String(port),
   "--data-dir",
   join(folder, "data"),
-  "--set",
-  "log.retention.check.interval.ms=1000",
+  ...RETENTION.flatMap((config) => ["--set", config]),
   "--log-level",
   "warn"
 ]
@@ -167,13 +172,6 @@ async function listens(port: number, child: ChildProcess, folder: string): Promi
   throw new Error(`The floor does not start: ${readFileSync(join(folder, "log"), "utf8").slice(-500)}`)
 }
 
-/** So that old segments go while the benchmark runs. */
-export const KAFKA_RETENTION = [
-  "log.retention.check.interval.ms=1000",
-  "log.segment.delete.delay.ms=500",
-  "log.initial.task.delay.ms=1000"
-]
-
 /** Apache Kafka, by the script of its own. */
 export async function startKafka(folder: string, port: number): Promise<Candidate> {
   mkdirSync(folder, { recursive: true })
@@ -222,6 +220,7 @@ export const prepareTopics = (candidate: Candidate, replicas?: Replicas): Promis
         yield* make(TOPICS.bench, 64, BENCH_CONFIGS)
         yield* make(TOPICS.endToEnd, 1)
         if (replicas !== undefined) return
+        yield* make(TOPICS.kept, 64)
         yield* make(TOPICS.one, 1, BENCH_CONFIGS)
         yield* make(TOPICS.thousand, 1_000, BENCH_CONFIGS)
         yield* make(TOPICS.fetch, FETCH_PARTITIONS)

@@ -3,8 +3,8 @@
  * the generators talk to: the others only follow, as in the floor's chain.
  */
 import { execFileSync } from "node:child_process"
-import { mkdirSync, readFileSync } from "node:fs"
-import { dirname, join } from "node:path"
+import { mkdirSync } from "node:fs"
+import { join } from "node:path"
 import * as Candidates from "./Candidates.ts"
 import { PATHS, processorMs, residentMb } from "./Machine.ts"
 
@@ -22,30 +22,30 @@ const costsOf = (pids: ReadonlyArray<number>) => ({
   processorMs: () => sum(pids, processorMs)
 })
 
-const childrenOf = (pid: number): ReadonlyArray<number> =>
-  readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ").map(Number)
-
-/** Ours, as `cluster dev` starts it. */
+/** Ours, from its bundle. */
 export async function startOurs(
   folder: string,
   port: number,
   name = "ours",
   bundle = PATHS.bundle
 ): Promise<Candidates.Candidate> {
-  const launcher = join(dirname(bundle), "../bin/chronik-effect.js")
-  const cluster = ["cluster", "dev", "--nodes", String(NODES), "--kafka-port", String(port)]
-  const data = ["--data-dir", join(folder, "data"), "--set", "log.retention.check.interval.ms=1000"]
+  const nodes = Array.from({ length: NODES }, (_, i) => i)
+  const peers = nodes.flatMap((i) => ["--peer", `${i + 1}@127.0.0.1:${port + NODES + i}`])
   const beganMs = performance.now()
-  const child = Candidates.spawnNode(folder, [launcher, ...cluster, ...data], {})
-  const stop = Candidates.stopping(child)
+  const children = nodes.map((i) => {
+    const own = join(folder, `node-${i + 1}`)
+    const args = [bundle, ...Candidates.serveArgs(own, port + i), "--node-id", String(i + 1), ...peers]
+    return Candidates.spawnNode(own, args, { NODE_COMPILE_CACHE: join(folder, "..", "compile-cache") })
+  })
+  const stop = async () => void (await Promise.all(children.map((child) => Candidates.stopping(child)())))
   try {
-    for (let node = 0; node < NODES; node++) await Candidates.firstAnswer(port + node, () => child.exitCode === null)
+    for (const i of nodes) await Candidates.firstAnswer(port + i, () => children[i]!.exitCode === null)
   } catch (error) {
     await stop()
     throw error
   }
   const startMs = performance.now() - beganMs
-  return { name, port, startMs, ...costsOf(childrenOf(child.pid!)), stop }
+  return { name, port, startMs, ...costsOf(children.map(({ pid }) => pid!)), stop }
 }
 
 /** The floor's chain: a leader that answers when one of two followers has synced, too. */

@@ -1,0 +1,79 @@
+/**
+ * `npm run bench:sustained`: each bulk load for a minute on a fresh broker, in slices, so that a rate that falls shows.
+ *
+ *   npm run bench:sustained -- [--seconds 60] [--match TEXT] [--keep] [--kafka] [--dir FOLDER]
+ *
+ * `--keep`: without retention; a load ends early where the disk would get full. `--kafka`: Apache Kafka instead of ours.
+ */
+import { mkdtempSync, rmSync, statfsSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { parseArgs } from "node:util"
+import { freePort } from "../support/BrokerProcess.ts"
+import { prepareTopics, startKafka, startOurs, TOPICS } from "./Candidates.ts"
+import { compileGenerators, type Generators } from "./Machine.ts"
+import { type Figures, measure, median, ROWS, type Row } from "./Rows.ts"
+
+const SLICE_SECONDS = 5
+const FREE_BYTES_MIN = 20e9
+
+const { values } = parseArgs({
+  options: {
+    seconds: { type: "string", default: "60" },
+    match: { type: "string", default: "" },
+    keep: { type: "boolean", default: false },
+    kafka: { type: "boolean", default: false },
+    dir: { type: "string", default: tmpdir() }
+  }
+})
+
+const hasRoom = (folder: string): boolean => {
+  const { bavail, bsize } = statfsSync(folder)
+  return bavail * bsize > FREE_BYTES_MIN
+}
+
+async function sustain(row: Row, folder: string, generators: Generators): Promise<ReadonlyArray<Figures>> {
+  const broker = await (values.kafka ? startKafka : startOurs)(folder, await freePort())
+  try {
+    await prepareTopics(broker)
+    const topic = values.keep ? TOPICS.kept : TOPICS.bench
+    const run = { generators, port: broker.port, seconds: SLICE_SECONDS, warmUpSeconds: 0, topic }
+    const slices: Array<Figures> = []
+    while (slices.length * SLICE_SECONDS < Number(values.seconds) && hasRoom(folder)) {
+      slices.push({ ...(await measure(row, run)), residentMb: broker.residentMb() ?? Number.NaN })
+    }
+    return slices
+  } finally {
+    await broker.stop()
+    rmSync(folder, { recursive: true, force: true })
+  }
+}
+
+function render(row: Row, slices: ReadonlyArray<Figures>): string {
+  if (slices.length === 0) return `${row.title}: left out, the disk has less than ${FREE_BYTES_MIN / 1e9} GB free.\n`
+  const line = (title: string, figure: string, divisor = 1) => {
+    const all = slices.map((slice) => Math.round((slice[figure] ?? Number.NaN) / divisor))
+    return `  ${title.padEnd(12)}${all.map((one) => String(one).padStart(6)).join("")}   median ${median(all)}\n`
+  }
+  return [
+    `${row.title}, each ${SLICE_SECONDS} s\n`,
+    line("MB/s", "MBps"),
+    line("p99 ms", "p99us", 1_000),
+    line("longest ms", "maxus", 1_000),
+    line("resident MB", "residentMb"),
+    line("errors", "errors")
+  ].join("")
+}
+
+const folder = mkdtempSync(join(values.dir, "chronik-sustained-"))
+try {
+  const generators = compileGenerators(folder)
+  for (const row of ROWS) {
+    if (row.kind !== "produce" || row.records === 1 || !row.title.includes(values.match)) continue
+    const slices = await sustain(row, join(folder, "broker"), generators)
+    process.stdout.write(render(row, slices))
+    if (slices.some(({ errors }) => errors !== 0)) process.exitCode = 1
+  }
+} finally {
+  rmSync(folder, { recursive: true, force: true })
+}
