@@ -122,6 +122,8 @@ const makeStarted = Effect.gen(function* () {
       }),
       admin,
       durability: config.durability,
+      metadataAcks:
+        config.peers !== undefined && config.broker.text("metadata.acks") === "leader" ? "leader" : undefined,
       dataDir: config.durability === "ephemeral" ? undefined : config.dataDir,
       fsyncMicros: config.durability === "durable" ? wal.stats().lastSyncMicros : undefined,
       fresh: identity.fresh,

@@ -30,7 +30,7 @@ const LOSSES: ReadonlyArray<readonly [Loss, number]> = [
 ]
 
 /** Times as short as runs are, and the coordinators' topics as small. */
-const brokerOf = (options: Options, nodes: number): ReadonlyMap<string, string> => {
+export const brokerOf = (options: Options, nodes: number): ReadonlyMap<string, string> => {
   const settings: Record<string, number | boolean> = {
     "broker.heartbeat.interval.ms": options.nodeHeartbeatMs,
     "broker.session.timeout.ms": options.nodeSessionMs,

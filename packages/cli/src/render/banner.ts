@@ -65,6 +65,8 @@ const open = (listeners: StartReport["listeners"]): ReadonlyArray<string> => {
     : [`OPEN: whoever reaches ${reached.join(" or ")} needs no login; see "chronik-effect user --help"`]
 }
 
+const EARLY = "metadata.acks=leader: a fail-over may lose acknowledged changes of configs and quotas"
+
 export function renderBanner(report: StartReport, paint: Paint = plain): string {
   const safe = report.durability === "durable"
   const rows: ReadonlyArray<readonly [string, string]> = [
@@ -73,6 +75,7 @@ export function renderBanner(report: StartReport, paint: Paint = plain): string 
     ...open(report.listeners).map((text) => ["access", paint("yellow", text)] as const),
     ["data", report.dataDir ?? "none"],
     ["durability", paint(safe ? "green" : "yellow", durability(report))],
+    ...(report.metadataAcks === "leader" ? [["metadata", paint("yellow", EARLY)] as const] : []),
     ["recovered", recovered(report)],
     ["node", `${report.nodeId} of cluster ${report.clusterId}`]
   ]

@@ -7,12 +7,18 @@
  */
 import { unreachable } from "../base/Assert.ts"
 import type { Command } from "./Command.ts"
+import { STANDING_CONFIG } from "./Standing.ts"
+import { REPLICAS_CONFIG } from "./WantedReplicas.ts"
 
 export type MetadataAcks = "quorum" | "leader"
 
 export const acksOf = (command: Command, policy: MetadataAcks): MetadataAcks => {
   switch (command._tag) {
     case "AlterConfigs":
+      // Membership and replica counts are only stored as configs.
+      return command.changes.some(({ name }) => name === STANDING_CONFIG || name === REPLICAS_CONFIG)
+        ? "quorum"
+        : policy
     case "AlterClientQuotas":
       return policy
     case "RegisterNode":

@@ -39,6 +39,8 @@ export class Leadership {
    * lease any more in this term, even if the handover is abandoned (rule 28).
    */
   leaseGivenUp = false
+  /** The last entry that its proposer was told of before its commit: reads reach at least so far. */
+  announcedIndex = 0
   #confirmedAtMs = Number.NEGATIVE_INFINITY
   readonly #roundSentAtMs = new Float64Array(ROUNDS_REMEMBERED)
   readonly #scratch: Array<number> = []

@@ -346,6 +346,13 @@ export class Raft {
     return apply
   }
 
+  /** The proposer of this entry is answered before its commit: while this leadership lasts, later reads wait for it, too. */
+  announced(index: number): void {
+    const { leadership } = this.#p
+    assert(leadership !== undefined && index <= this.persistedIndex, "a leader announces what is durable on it")
+    leadership.announcedIndex = index
+  }
+
   /** The write `sequence`, and all before it, are durable. */
   advance(sequence: number): void {
     const p = this.#p

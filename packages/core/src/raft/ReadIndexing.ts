@@ -11,11 +11,15 @@ import type { ReadIndex, ReadIndexResponse } from "./Message.ts"
 import type { Participant } from "./Participant.ts"
 import type { LeaderRead } from "./Reads.ts"
 
+/** Covers every write that has been answered. */
+const indexToRead = (p: Participant, leadership: Leadership): number =>
+  Math.max(p.log.commitIndex, leadership.announcedIndex)
+
 /** A read of this node. */
 export function readIndex(p: Participant, ticket: number): void {
   const leadership = p.leadership
   if (leadership !== undefined && leaseHolds(p, p.nowMs)) {
-    p.reads.push({ ticket, index: p.log.commitIndex, lease: true })
+    p.reads.push({ ticket, index: indexToRead(p, leadership), lease: true })
     return
   }
   const unanswered = (leadership?.reads.count ?? 0) + p.forwarded.count
@@ -62,7 +66,7 @@ export function readsWantRound(p: Participant, leadership: Leadership): boolean 
 /** A round begins: reads that came before it are confirmed by it, once an entry of this term is committed. */
 export function attachReads(p: Participant, leadership: Leadership): void {
   if (!leadership.reads.anyWaiting || !p.leaderReady) return
-  leadership.reads.attach(leadership.round, p.log.commitIndex)
+  leadership.reads.attach(leadership.round, indexToRead(p, leadership))
   leadership.readRound = leadership.round
 }
 

@@ -96,6 +96,8 @@ export interface SharedLog {
   /** Comes back through `LogSink.reads`. */
   readonly readIndex: (ticket: number) => void
   readonly leaseHolds: () => boolean
+  /** `metadata.acks=leader`, for the entry just proposed: see `RaftShell.answerEarly`. */
+  readonly answerEarly: (answer: () => void) => void
   readonly changeMembership: (ticket: number, change: MembershipChange) => ReturnType<Raft["changeMembership"]>
   readonly transferLeadership: (to: Member) => ReturnType<Raft["transferLeadership"]>
   /** Commands that the log held when it was opened, committed or not. Once: they are not kept. */
@@ -263,6 +265,7 @@ const sharedOf = (shell: RaftShell, recovered: ReadonlyArray<Entry>): SharedLog 
     step: (message) => shell.step(message),
     campaign: () => void shell.ask((machine, nowMs) => machine.campaign(nowMs)),
     readIndex: (ticket) => void shell.ask((machine, nowMs) => machine.readIndex(nowMs, ticket)),
+    answerEarly: (answer) => shell.answerEarly(answer),
     leaseHolds: () => raft.leaseHolds(nowMillis()),
     changeMembership: (ticket, change) =>
       shell.ask((machine, nowMs) => machine.changeMembership(nowMs, ticket, change)) ?? "not-leader",

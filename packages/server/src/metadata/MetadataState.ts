@@ -5,6 +5,7 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import type { MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
 import { decodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { deltaBetween } from "@chronik-effect/core/metadata/ImageDifference.ts"
 import { EMPTY_DELTA, type MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
@@ -32,7 +33,8 @@ const WAITERS_MAX = 16_384
 export interface Waiter {
   readonly ticket: number
   readonly payload: Uint8Array
-  /** Once. `endOffset`: behind the entry that applied it, or -1. */
+  readonly acks: MetadataAcks
+  /** Once. `endOffset`: behind the entry that applied it; 0 with an answer before the commit, -1 with an error. */
   readonly end: (exit: Exit.Exit<CommandResult, MetadataError>, endOffset: number) => void
 }
 
@@ -84,8 +86,8 @@ export class State {
     })
   }
 
-  register(payload: Uint8Array, end: Waiter["end"]): Waiter {
-    const waiter = { ticket: this.#nextTicket++, payload, end }
+  register(payload: Uint8Array, end: Waiter["end"], acks: MetadataAcks = "quorum"): Waiter {
+    const waiter = { ticket: this.#nextTicket++, payload, acks, end }
     this.#waiters.set(waiter.ticket, waiter)
     return waiter
   }
@@ -117,12 +119,23 @@ export class State {
         }
         if (outcome === "too-large") refused.push([waiter, tooLarge(waiter)])
         else if (outcome === "not-leader") refused.push([waiter, notLeader()])
+        else if (waiter.acks === "leader") log.shared?.answerEarly(() => this.#answerEarly(waiter))
       }
       done++
     }
     this.#unproposed.splice(0, done)
     for (const [waiter, error] of refused) this.#end(waiter, Exit.fail(error), -1)
     return wait
+  }
+
+  /**
+   * Rule 27: the command is tried on an image that is thrown away, so one that is lost needs no undo. A rejection waits for the
+   * commit: entries before it may change the verdict.
+   */
+  #answerEarly(waiter: Waiter): void {
+    if (!this.#waiters.has(waiter.ticket)) return
+    const { result } = replay(this.image, decodeCommand(waiter.payload), this.image.offset)
+    if (result._tag === "Applied") this.#end(waiter, Exit.succeed(result), 0)
   }
 
   /** Applies all committed entries; gives the problems of listeners, which must not stop the log. */

@@ -60,7 +60,8 @@ export class MetadataStore extends Context.Service<
   MetadataStore,
   {
     /**
-     * Appends a command to the metadata log and waits until it is durable, committed and applied here.
+     * Appends a command to the metadata log and waits until it is durable, committed and applied here; for what
+     * `metadata.acks=leader` covers, until it is durable on the controller.
      *
      * **Shape** the result of its apply: `Rejected` when the state had moved on since the command was decided.
      * **Errors** `timeout` after `timeoutMs` (default 2,000): read the image once more, the command may have been applied.

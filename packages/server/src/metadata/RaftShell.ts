@@ -97,6 +97,8 @@ export class RaftShell {
   #entriesWritten = 0
   #voteWritten = false
   readonly #written: Array<Written> = []
+  /** Proposals that may be answered before they are committed, in their order. */
+  readonly #early: Array<{ readonly index: number; readonly term: number; readonly answer: () => void }> = []
   /** The last hard state that is in the WAL, and where: at -1 while there is none. */
   #hardState: HardState
   #voteAddress: number
@@ -179,6 +181,23 @@ export class RaftShell {
     return outcome
   }
 
+  /** Calls `answer` when the entry just proposed is durable here, unless it is committed by then or this leadership is over. */
+  answerEarly(answer: () => void): void {
+    this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, answer })
+  }
+
+  #answerDurable(): void {
+    const { raft } = this
+    for (let next = this.#early[0]; next !== undefined; next = this.#early[0]) {
+      const isOpen = raft.role === "leader" && raft.term === next.term && raft.commitIndex < next.index
+      if (isOpen && raft.persistedIndex < next.index) return
+      this.#early.shift()
+      if (!isOpen) continue
+      raft.announced(next.index)
+      next.answer()
+    }
+  }
+
   /** From the WAL: more of it is durable. */
   durable(): void {
     if (this.#ended) return
@@ -190,6 +209,7 @@ export class RaftShell {
     this.#written.splice(0, count)
     this.#guarded(() => this.raft.advance(sequence))
     this.#run()
+    this.#answerDurable()
   }
 
   /** There may be room in the WAL again. */

@@ -3,6 +3,7 @@
  * its leader how far that is. The counterpart of `core/node/Forwarding` on a real node; it owns no part of the image.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { acksOf, type MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -15,7 +16,7 @@ import { Deferred, Effect, Exit, Queue, Schedule } from "effect"
 import type { Alarm } from "../actor/Alarm.ts"
 import { afterCallback } from "../io/Turn.ts"
 import type { SharedLog } from "./MetadataLog.ts"
-import { type Event, MetadataError, type State, timedOut } from "./MetadataState.ts"
+import { type Event, MetadataError, type State, timedOut, type Waiter } from "./MetadataState.ts"
 
 /** This node among its peers, and alarms by its clock. */
 export interface StoreHost extends NodeHost {
@@ -77,15 +78,16 @@ interface Reading {
 
 /** Proposes on this node, without a fiber that waits. */
 const proposerOf =
-  (state: State, mailbox: Queue.Enqueue<Event>): SharedStore["proposeHere"] =>
+  (state: State, mailbox: Queue.Enqueue<Event>, policy: MetadataAcks): SharedStore["proposeHere"] =>
   (command, ended) => {
     const refused = state.refusal()
     if (refused !== undefined) return ended(codeOf(refused), null, -1)
-    const waiter = state.register(encodeCommand(command), (exit, endOffset) => {
+    const end: Waiter["end"] = (exit, endOffset) => {
       if (Exit.isSuccess(exit)) return ended(ErrorCode.NONE, exit.value, endOffset)
       const error = exit.cause.reasons.find((reason) => reason._tag === "Fail")
       ended(error === undefined ? ErrorCode.REQUEST_TIMED_OUT : codeOf(error.error), null, -1)
-    })
+    }
+    const waiter = state.register(encodeCommand(command), end, acksOf(command, policy))
     Queue.offerUnsafe(mailbox, { _tag: "Propose", waiter })
   }
 
@@ -95,7 +97,7 @@ export const makeShared = (
   state: State,
   mailbox: Queue.Enqueue<Event>
 ): SharedStore => {
-  const proposeHere = proposerOf(state, mailbox)
+  const policy = state.brokerConfig().text("metadata.acks") === "leader" ? "leader" : "quorum"
   const alarm = host.alarm(() => {
     forwarding.tick()
     alarm.set(forwarding.nextDeadline())
@@ -106,7 +108,7 @@ export const makeShared = (
     {
       leads: log.leads,
       leader: log.leader,
-      writeHere: proposeHere,
+      writeHere: proposerOf(state, mailbox, policy),
       whenApplied: (endOffset, wake) => state.whenReached(endOffset, wake)
     }
   )
@@ -123,7 +125,7 @@ export const makeShared = (
       forwarding.receive(from, message)
       alarm.set(forwarding.nextDeadline())
     },
-    proposeHere,
+    proposeHere: proposerOf(state, mailbox, "quorum"),
     write,
     propose: (command, timeoutMs) =>
       Effect.callback((resume) =>

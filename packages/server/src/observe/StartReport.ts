@@ -52,6 +52,8 @@ export interface StartReport {
   /** Where operators look in, if anywhere. */
   readonly admin?: AdminAddress | undefined
   readonly durability: Durability
+  /** Present on a node with peers that answers changes of configs before a quorum has them. */
+  readonly metadataAcks?: "leader" | undefined
   /** Absolute; absent for an ephemeral node. */
   readonly dataDir?: string | undefined
   /** p50 of a write + fdatasync of one small block, measured at this start; absent when nothing is synced. */

@@ -348,8 +348,8 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "dissertation 6.4",
     what: "A leader answers reads without asking a majority whether it still leads.",
     file: `${RAFT}/ReadIndexing.ts`,
-    find: "leadership.reads.attach(leadership.round, p.log.commitIndex)",
-    replace: "leadership.reads.attach(0, p.log.commitIndex)",
+    find: "leadership.reads.attach(leadership.round, ",
+    replace: "leadership.reads.attach(0, ",
     seedsMax: 600,
     sets: [...TWO_LEADERS, "lease=false"]
   },

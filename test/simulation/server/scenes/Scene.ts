@@ -12,7 +12,7 @@ import { Violation } from "../../check/Checker.ts"
 import { Kernel } from "../../kernel/Kernel.ts"
 import { drawOptions, overrideOptions } from "../../kernel/Options.ts"
 import type { Trace } from "../../kernel/Trace.ts"
-import { type Client, ServerCluster } from "../ServerCluster.ts"
+import { brokerOf, type Client, ServerCluster } from "../ServerCluster.ts"
 import { KAFKA_PORT, type ServerNode } from "../ServerNode.ts"
 import { addressOf } from "../SimTcpNetwork.ts"
 
@@ -32,11 +32,12 @@ export class Scene {
   readonly cluster: ServerCluster
 
   /** `sets`: options in place of the calm ones. */
-  constructor(nodes: number, trace?: Trace, sets: ReadonlyArray<string> = []) {
+  constructor(nodes: number, trace?: Trace, sets: ReadonlyArray<string> = [], broker: Play["broker"] = {}) {
     const found = overrideOptions(drawOptions(1), [...CALM, ...sets])
     if ("problem" in found) throw new Error(found.problem)
     this.kernel = new Kernel(1, found.options, trace)
-    this.cluster = new ServerCluster(this.kernel, nodes)
+    const configs = new Map([...brokerOf(found.options, nodes), ...Object.entries(broker)])
+    this.cluster = new ServerCluster(this.kernel, nodes, configs)
   }
 
   /** All nodes serve. */
@@ -116,6 +117,10 @@ export class Scene {
     return this.cluster.nodes.find(leads)!.node
   }
 
+  othersThan(one: number): ReadonlyArray<number> {
+    return this.cluster.nodes.map(({ node }) => node).filter((node) => node !== one)
+  }
+
   /** Nothing passes between these machines, in neither direction, or all does again. */
   part(node: number, others: ReadonlyArray<number>, parted = true): void {
     const { network } = this.cluster
@@ -136,12 +141,14 @@ export interface Play {
   readonly name: string
   readonly nodes: number
   readonly sets?: ReadonlyArray<string>
+  /** Configs of every node. */
+  readonly broker?: Readonly<Record<string, string>>
   readonly play: (scene: Scene) => void
 }
 
-export const playScene = ({ nodes, sets, play }: Play, trace?: Trace): Scene =>
+export const playScene = ({ nodes, sets, broker, play }: Play, trace?: Trace): Scene =>
   ServerCluster.simulated(() => {
-    const scene = new Scene(nodes, trace, sets)
+    const scene = new Scene(nodes, trace, sets, broker)
     scene.begin()
     play(scene)
     return scene

@@ -1,12 +1,19 @@
 /** Every scene, and a world in which a seed is the number of one: so a planted bug is looked for where the scene is. */
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
 import { GROUP_SCENES } from "./groups.ts"
+import { METADATA_SCENES } from "./metadata.ts"
 import { NODE_SCENES } from "./nodes.ts"
 import { REPLICA_SCENES } from "./replicas.ts"
 import { type Play, playScene } from "./Scene.ts"
 import { TRANSACTION_SCENES } from "./transactions.ts"
 
-export const SCENES: ReadonlyArray<Play> = [...NODE_SCENES, ...REPLICA_SCENES, ...GROUP_SCENES, ...TRANSACTION_SCENES]
+export const SCENES: ReadonlyArray<Play> = [
+  ...NODE_SCENES,
+  ...METADATA_SCENES,
+  ...REPLICA_SCENES,
+  ...GROUP_SCENES,
+  ...TRANSACTION_SCENES
+]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {
   const scene = SCENES[seed - 1]

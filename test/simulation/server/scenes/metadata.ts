@@ -1,0 +1,112 @@
+/** Changes of metadata: when they are answered, and what is left of them after a fail-over. */
+import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { Context, Effect } from "effect"
+import { restless } from "../ServerAtRest.ts"
+import type { Begun, Play, Scene } from "./Scene.ts"
+
+const TOPIC = "t"
+const KEY = "retention.ms"
+const EARLY = { "metadata.acks": "leader" }
+/** No sync ends while a scene looks. */
+const STUCK = 1_000_000
+/** Many round trips and syncs, and less than any timeout. */
+const AMPLE_MS = 50
+
+const rest = ({ until, cluster }: Scene): void => until("all are at rest", () => restless(cluster.nodes) === undefined)
+
+const begun = (scene: Scene) => {
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1, replicationFactor: 3 }))
+  rest(scene)
+  const { controller } = scene
+  return { controller, others: scene.othersThan(controller) }
+}
+
+const slowDown = ({ cluster }: Scene, nodes: ReadonlyArray<number>, times: number): void => {
+  for (const node of nodes) cluster.disk(node).slowDown(times)
+}
+
+/** Asks that node, and gives it ample time. Null removes the key. */
+const change = (scene: Scene, node: number, value: string | null) => {
+  const configs = [{ name: KEY, configOperation: value === null ? ConfigOp.DELETE : ConfigOp.SET, value }]
+  const resources = [{ resourceType: ConfigResource.TOPIC, resourceName: TOPIC, configs }]
+  const asked = scene.start(
+    scene.connection(node).pipe(
+      Effect.flatMap((connection) => connection.request(IncrementalAlterConfigsApi, { resources })),
+      Effect.map(({ responses }) => responses[0]!.errorCode)
+    )
+  )
+  scene.pass(AMPLE_MS)
+  return asked
+}
+
+const isAcknowledged = ({ exit }: Begun<number, unknown>): boolean =>
+  exit?._tag === "Success" && exit.value === ErrorCode.NONE
+
+const allHave = ({ cluster }: Scene, value: string | undefined): boolean =>
+  cluster.nodes.every(
+    ({ services }) => Context.get(services!, MetadataStore).image().topic(TOPIC)!.configs.get(KEY) === value
+  )
+
+const byQuorum = (scene: Scene): void => {
+  const { controller, others } = begun(scene)
+  slowDown(scene, others, STUCK)
+  const asked = change(scene, controller, "1000")
+  scene.must("one disk is not enough", asked.exit === undefined)
+  slowDown(scene, others.slice(1), 1)
+  scene.until("two are", () => isAcknowledged(asked))
+}
+
+const byLeader = (scene: Scene): void => {
+  const { controller, others } = begun(scene)
+  slowDown(scene, [controller, ...others], STUCK)
+  const asked = change(scene, others[0]!, "1000")
+  scene.must("it is not answered before it is on a disk", asked.exit === undefined)
+  slowDown(scene, [controller], 1)
+  scene.until("the controller's disk is enough", () => isAcknowledged(asked), AMPLE_MS)
+  scene.must("it is not in force before its commit", allHave(scene, undefined))
+  slowDown(scene, others, 1)
+  scene.until("it is in force everywhere", () => allHave(scene, "1000"))
+}
+
+/** Judged by an image without the first change, the second one would remove nothing. */
+const inOrder = (scene: Scene): void => {
+  const { controller, others } = begun(scene)
+  slowDown(scene, others, STUCK)
+  scene.must("the key is set", isAcknowledged(change(scene, controller, "1000")))
+  const removed = change(scene, others[0]!, null)
+  slowDown(scene, others, 1)
+  scene.until("the key is removed", () => isAcknowledged(removed))
+  scene.pass(AMPLE_MS)
+  scene.must("nobody has the key", allHave(scene, undefined))
+}
+
+const lost = (scene: Scene): void => {
+  const { controller, others } = begun(scene)
+  const { cluster } = scene
+  slowDown(scene, others, STUCK)
+  scene.must("it is acknowledged", isAcknowledged(change(scene, controller, "1000")))
+  scene.part(controller, others)
+  for (const node of others) cluster.node(node).crash("lost")
+  slowDown(scene, others, 1)
+  for (const node of others) cluster.node(node).start()
+  scene.until("the others go on without it", () => cluster.serves)
+  scene.must("nobody has it while the old controller is away", allHave(scene, undefined))
+  scene.part(controller, others, false)
+  rest(scene)
+  scene.must("nor when it is back", allHave(scene, undefined))
+  cluster.node(controller).crash("killed")
+  cluster.node(controller).start()
+  rest(scene)
+  scene.must("nor when it has read its disk again", allHave(scene, undefined))
+}
+
+export const METADATA_SCENES: ReadonlyArray<Play> = [
+  { name: "a change of configs waits for the disks of a majority", nodes: 3, play: byQuorum },
+  { name: "metadata.acks=leader waits for the controller's disk only", nodes: 3, broker: EARLY, play: byLeader },
+  { name: "a change builds on one that was answered early", nodes: 3, broker: EARLY, play: inOrder },
+  { name: "a change that was answered early and lost is applied nowhere", nodes: 3, broker: EARLY, play: lost }
+]
