@@ -8,7 +8,7 @@
 import { readdirSync, readFileSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
-import { ALONE, type ConfigDefinition, KEPT } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { type ConfigDefinition, KEPT } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { expect, it } from "vitest"
@@ -17,7 +17,7 @@ const packages = resolve(import.meta.dirname, "../../packages")
 const DEFINITIONS =
   /config[\\/](?:Broker\w*Configs|BrokerConfigDefinitions|BrokerRules|TopicConfig|ConfigDefinition)\.ts$/
 const SETTINGS = /config[\\/]TopicSettings\.ts$/
-const SAYS_SO = ["Kept for Kafka's tools; ", ALONE]
+const SAYS_SO = "Kept for Kafka's tools; "
 
 const withoutComments = (text: string): string => text.replace(/^\s*(?:\/\*\*?|\*|\/\/).*$/gm, "")
 
@@ -50,8 +50,7 @@ const isRead = (kind: string, { name }: ConfigDefinition): boolean => {
   return [...TOPIC_CONFIGS.values()].some((topic) => topic.synonyms.some((synonym) => synonym.name === name))
 }
 
-const saysSo = ({ documentation }: ConfigDefinition): boolean =>
-  SAYS_SO.some((beginning) => documentation.startsWith(beginning))
+const saysSo = ({ documentation }: ConfigDefinition): boolean => documentation.startsWith(SAYS_SO)
 
 it("every config that is shown is read, or says why it is not", () => {
   const silent: Array<string> = []
@@ -65,7 +64,7 @@ it("every config that is shown is read, or says why it is not", () => {
       if (!isRead(kind, definition) && !saysSo(definition)) silent.push(key)
     }
   }
-  expect(silent, "make them work, or begin their documentation with KEPT, ALONE or NOT_SERVED").toEqual([])
+  expect(silent, "make them work, or begin their documentation with KEPT").toEqual([])
 })
 
 it("a config that says that it changes nothing is read by nobody", () => {

@@ -106,7 +106,7 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     ...CLUSTER_WIDE
   }),
   define("queued.max.requests", "int", 500, KEPT, { min: 1 }),
-  define("request.timeout.ms", "int", 30_000, `${ALONE}Longest wait of a request that other nodes must answer.`, {
+  define("request.timeout.ms", "int", 30_000, `${KEPT}Calls between nodes have their own timeouts.`, {
     min: 0
   }),
   define(
@@ -217,7 +217,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     `${ALONE}A node silent for this long is fenced; one whose process has ended at once.`,
     { min: 50 }
   ),
-  define("controlled.shutdown.enable", "boolean", true, KEPT),
+  define("controlled.shutdown.enable", "boolean", true, `${KEPT}A node that stops in order always hands over.`),
   define(
     "metadata.log.max.record.bytes.between.snapshots",
     "long",

@@ -1,7 +1,7 @@
 /**
  * Broker keys of the group coordinator: classic groups, consumer groups (KIP-848) and committed offsets.
  */
-import { ALONE, CLUSTER_WIDE, type ConfigDefinition, define, KEPT } from "./ConfigDefinition.ts"
+import { CLUSTER_WIDE, type ConfigDefinition, define, KEPT } from "./ConfigDefinition.ts"
 
 const MIB = 1024 * 1024
 
@@ -130,8 +130,14 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     min: 1
   }),
   define("offset.metadata.max.bytes", "int", 4096, "Longest metadata string of an offset commit."),
-  define("offsets.commit.timeout.ms", "int", 5000, `${ALONE}Longest wait for an offset commit to be replicated.`, {
-    min: 1
-  }),
+  define(
+    "offsets.commit.timeout.ms",
+    "int",
+    5000,
+    `${KEPT}A commit waits until it is replicated or its coordinator is deposed.`,
+    {
+      min: 1
+    }
+  ),
   define("offsets.load.buffer.size", "int", 5 * MIB, KEPT, { min: 1 })
 ]

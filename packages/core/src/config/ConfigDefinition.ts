@@ -188,11 +188,9 @@ export const define = (
 /** Options of a broker key that may be changed while running, for one broker or for all. */
 export const CLUSTER_WIDE = { mutability: "cluster-wide" } as const satisfies DefinitionOptions
 
-/**
- * Each begins the documentation of a key that is accepted, kept and shown, and changes nothing: a test finds keys that nobody
- * reads and that do not say so. `ALONE`: only a cluster gives it a meaning.
- */
+/** Begins the documentation of a key that only a node with peers reads. */
 export const ALONE = "Has no effect on a node alone. "
+/** Begins that of a key that is accepted, kept and shown, and changes nothing: a test finds keys that nobody reads and that do not say so. */
 export const KEPT = "Kept for Kafka's tools; has no effect here. "
 
 /** Definitions by name, in the order of their names: the order in which they are answered. */
