@@ -275,12 +275,26 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     ["unclean.leader.election.enable"],
     `${ALONE}Whether a replica that may lack acknowledged records can lead when no other is left. Records are lost then.`
   ),
-  topic("leader.replication.throttled.replicas", "list", "", [], `${KEPT}Replication is not throttled.`, {
-    check: throttledReplicasProblem
-  }),
-  topic("follower.replication.throttled.replicas", "list", "", [], `${KEPT}Replication is not throttled.`, {
-    check: throttledReplicasProblem
-  })
+  topic(
+    "leader.replication.throttled.replicas",
+    "list",
+    "",
+    [],
+    `${KEPT}leader.replication.throttled.rate limits all moves.`,
+    {
+      check: throttledReplicasProblem
+    }
+  ),
+  topic(
+    "follower.replication.throttled.replicas",
+    "list",
+    "",
+    [],
+    `${KEPT}leader.replication.throttled.rate limits all moves.`,
+    {
+      check: throttledReplicasProblem
+    }
+  )
 ]
 
 const TIERING = "Kept for Kafka's tools; chronik-effect has no remote storage. "

@@ -12,6 +12,7 @@ import { brokerRulesProblem } from "../config/BrokerRules.ts"
 import { CLIENT_METRICS_CONFIGS, clientMetricsProblem } from "../config/ClientMetricsConfig.ts"
 import { type ConfigDefinition, invalidReason, isTooLong, shown, VALUE_BYTES_MAX } from "../config/ConfigDefinition.ts"
 import { GROUP_CONFIGS, groupConfigsProblem } from "../config/GroupConfig.ts"
+import { MOVE_RATE } from "../config/MoveRate.ts"
 import { brokerValueOf, TOPIC_CONFIGS, topicConfigsProblem } from "../config/TopicConfig.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { ConfigResource } from "./Command.ts"
@@ -162,7 +163,7 @@ const brokerTarget = (name: string, image: MetadataImage, broker: BrokerConfig):
     overrides: image.brokerConfigs.get(resource) ?? NONE,
     inherited: (key) => broker.text(key) ?? "",
     problem: (values, set) => {
-      const problem = fixedKeys(resource, set) ?? tooLong(values) ?? brokerValuesProblem(values)
+      const problem = fixedKeys(resource, set) ?? tooLong(values) ?? brokerValuesProblem(values, set)
       if (problem !== undefined) return problem
       const changed =
         resource === ""
@@ -194,12 +195,12 @@ const fixedKeys = (resource: string, set: ReadonlyArray<string>): Refusal | unde
 }
 
 /** Unknown keys are legal: Kafka keeps them for plugins and shows them as secrets. */
-const brokerValuesProblem = (values: ReadonlyMap<string, string>): Refusal | undefined => {
+const brokerValuesProblem = (values: ReadonlyMap<string, string>, set: ReadonlyArray<string>): Refusal | undefined => {
   if (values.size > BROKER_KEYS_MAX) {
     return invalidRequest(`A broker may have at most ${BROKER_KEYS_MAX} keys set at run time.`)
   }
   for (const [name, text] of values) {
-    const definition = BROKER_CONFIGS.get(name)
+    const definition = name === MOVE_RATE.name && set.includes(name) ? MOVE_RATE : BROKER_CONFIGS.get(name)
     const reason = definition === undefined ? undefined : invalidReason(definition, text)
     if (reason !== undefined) return invalidRequest(reason)
   }

@@ -13,6 +13,7 @@ import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefiniti
 import { CLIENT_METRICS_CONFIGS } from "@chronik-effect/core/config/ClientMetricsConfig.ts"
 import { CONFIG_TYPE_ID, type ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
+import { MOVE_RATE } from "@chronik-effect/core/config/MoveRate.ts"
 import { brokerValueOf, TOPIC_CONFIGS, topicConfigValue } from "@chronik-effect/core/config/TopicConfig.ts"
 
 export interface ConfigEntry {
@@ -80,7 +81,7 @@ export const brokerEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry> 
   ...[...new Set([...broker.dynamicOwn.keys(), ...broker.dynamicDefault.keys()])]
     .filter((name) => !BROKER_CONFIGS.has(name))
     .sort()
-    .map((name) => unknownEntry(name, broker.sources(name)))
+    .map((name) => unlistedEntry(name, broker.sources(name)))
 ]
 
 /** What was set for all brokers at run time: the entries of the cluster-wide default. */
@@ -90,7 +91,7 @@ export const clusterDefaultEntries = (broker: BrokerConfig): ReadonlyArray<Confi
     .map(([name, value]) => {
       const definition = BROKER_CONFIGS.get(name)
       const sources = [{ name, value, source: ConfigSource.DYNAMIC_DEFAULT_BROKER }]
-      return definition === undefined ? unknownEntry(name, sources) : entry(definition, value, sources, false)
+      return definition === undefined ? unlistedEntry(name, sources) : entry(definition, value, sources, false)
     })
 
 /** All entries of a group with these overrides, by name. */
@@ -150,6 +151,9 @@ const entry = (
     documentation: definition.documentation
   }
 }
+
+const unlistedEntry = (name: string, sources: ReadonlyArray<SourcedValue>): ConfigEntry =>
+  name === MOVE_RATE.name ? entry(MOVE_RATE, sources[0]?.value ?? null, sources, false) : unknownEntry(name, sources)
 
 /** As Kafka shows a key that only a plugin could know: it may be a secret. */
 const unknownEntry = (name: string, sources: ReadonlyArray<SourcedValue>): ConfigEntry => ({

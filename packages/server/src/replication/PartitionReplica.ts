@@ -30,6 +30,7 @@ import type { PartitionStore, Read } from "../storage/log/PartitionStore.ts"
 import { saveProducers } from "../storage/log/PartitionStoreSnapshots.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 import { type HistoryReader, type HistoryReads, PIECE_BYTES } from "./HistoryReads.ts"
+import type { MoveThrottle } from "./MoveThrottle.ts"
 import type { Partition } from "./Partition.ts"
 import type { Attempt, ReplicaWrites } from "./ReplicaWrites.ts"
 
@@ -41,6 +42,7 @@ export interface ReplicaParts {
   /** What could not be read for the peer at once is at hand. */
   readonly readable: (replica: PartitionReplica, peer: number) => void
   readonly history: HistoryReads
+  readonly throttle?: MoveThrottle<PartitionReplica>
   /** Sent to the peer by this replica's machine, and not yet confirmed. */
   readonly unconfirmedBytes: (replica: PartitionReplica, peer: number) => number
   readonly drop: (partition: Partition) => void
@@ -221,8 +223,8 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       release(warm.read)
     }
     const isHistory = from < this.partition.highWatermark
-    const { history } = this.#parts
-    if (isHistory && !history.mayRead(this, node)) return undefined
+    const { history, throttle } = this.#parts
+    if (isHistory && (throttle?.holdsBack(this, node) || !history.mayRead(this, node))) return undefined
     const read = this.#store.read(from, limit, Math.min(plan.maxBytes, PIECE_BYTES), true)
     if (isHistory) history.wasRead(this, node, read.bytes)
     if (read.cold !== undefined) {
@@ -231,6 +233,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       this.#fetch(plan, read.cold, () => this.#warm.get(node) === asked)
       return undefined
     }
+    if (isHistory) throttle?.wasRead(this, node, read.bytes)
     if (read.bytes > 0) return logRead(read, limit)
     // What the machine has is still on its way into the store.
     release(read)
@@ -271,6 +274,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
           Effect.sync(() => {
             if (!isAwaited()) return release(read)
             this.#warm.set(node, { from, read })
+            this.#parts.throttle?.wasRead(this, node, read.bytes)
             readable(this, node)
           })
         ),

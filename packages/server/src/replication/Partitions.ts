@@ -8,6 +8,7 @@
  * partitions are here, and its machines which of them this node leads.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { moveBytesPerSecond } from "@chronik-effect/core/config/MoveRate.ts"
 import { type TopicSettings, topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -26,6 +27,7 @@ import { Wal } from "../storage/wal/Wal.ts"
 import { BatchProposer } from "./BatchProposer.ts"
 import { FrameQueue } from "./FrameQueue.ts"
 import { HistoryReads } from "./HistoryReads.ts"
+import { MoveThrottle } from "./MoveThrottle.ts"
 import { type Charge, Partition } from "./Partition.ts"
 import { PartitionReplica, type ReplicaParts, recoveredReplica } from "./PartitionReplica.ts"
 import { Pause } from "./Pause.ts"
@@ -300,6 +302,19 @@ const chargeOf = (
   }
 })
 
+const makeThrottle = Effect.fnUntraced(function* (hosted: Hosted, { nowMs, alarm }: ReplicationHost) {
+  const metadata = yield* MetadataStore
+  const throttle = new MoveThrottle<PartitionReplica>({
+    nowMs,
+    alarm,
+    bytesPerSecond: () => moveBytesPerSecond(metadata.brokerConfig()),
+    isLearner: ({ partition: { topicId, partition } }, peer) =>
+      hosted.replication?.hosting.get(topicId, partition)?.placed?.adding.includes(peer) === true
+  })
+  yield* Effect.addFinalizer(() => Effect.sync(() => throttle.stop()))
+  return throttle
+})
+
 /** With peers: the machines, over the logs that are here. */
 const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, peers }: Among) {
   const metadata = yield* MetadataStore
@@ -324,6 +339,7 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
     runFork: (effect) => void runFork(Effect.forkIn(effect, scope, { startImmediately: true })),
     readable: (shell, peer) => replication.readable(shell, peer),
     history,
+    throttle: yield* makeThrottle(hosting, host),
     unconfirmedBytes: (shell, peer) => replication.unconfirmedBytes(shell, peer),
     drop: (partition) => hosting.leave(partition, metadata.image().offset, writes)
   }

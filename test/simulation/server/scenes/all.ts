@@ -2,6 +2,7 @@
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
 import { GROUP_SCENES } from "./groups.ts"
 import { METADATA_SCENES } from "./metadata.ts"
+import { MOVE_SCENES } from "./moves.ts"
 import { NODE_SCENES } from "./nodes.ts"
 import { REPLICA_SCENES } from "./replicas.ts"
 import { type Play, playScene } from "./Scene.ts"
@@ -11,6 +12,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...NODE_SCENES,
   ...METADATA_SCENES,
   ...REPLICA_SCENES,
+  ...MOVE_SCENES,
   ...GROUP_SCENES,
   ...TRANSACTION_SCENES
 ]

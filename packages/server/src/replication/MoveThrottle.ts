@@ -1,0 +1,64 @@
+/**
+ * Holds what this node copies to replicas that are being added to `leader.replication.throttled.rate`.
+ *
+ * Replicas that count for a quorum are never held back: acks=all may be waiting for them. A piece is paid for after it was read, so
+ * the rate holds on average and a batch of any size gets through.
+ */
+import { TokenBucket } from "@chronik-effect/core/quota/TokenBucket.ts"
+import type { Alarm } from "../actor/Alarm.ts"
+import type { HistoryReader } from "./HistoryReads.ts"
+
+/** Readers that are held back ask again so much later: by then the rate or the replica's standing may be another one, too. */
+const PAUSE_MS = 100
+/** What may be saved up: more than a pause, which would otherwise cost rate. */
+const BURST_SECONDS = 0.25
+
+export interface ThrottlePorts<R> {
+  readonly nowMs: () => number
+  readonly alarm: (ring: () => void) => Alarm
+  /** Undefined: no limit. */
+  readonly bytesPerSecond: () => number | undefined
+  readonly isLearner: (reader: R, peer: number) => boolean
+}
+
+export class MoveThrottle<R extends HistoryReader> {
+  readonly #ports: ThrottlePorts<R>
+  readonly #alarm: Alarm
+  #bucket: TokenBucket | undefined
+  /** With the peers for which each was held back. */
+  #held = new Map<R, Set<number>>()
+
+  constructor(ports: ThrottlePorts<R>) {
+    this.#ports = ports
+    this.#alarm = ports.alarm(() => {
+      const held = this.#held
+      this.#held = new Map()
+      for (const [reader, peers] of held) for (const peer of peers) reader.readable(peer)
+    })
+  }
+
+  /** True: not now; the reader is told when to ask again. */
+  holdsBack(reader: R, peer: number): boolean {
+    if (!this.#ports.isLearner(reader, peer)) return false
+    const rate = this.#ports.bytesPerSecond()
+    if (rate === undefined) {
+      this.#bucket = undefined
+      return false
+    }
+    const nowMs = this.#ports.nowMs()
+    this.#bucket ??= new TokenBucket(rate, rate * BURST_SECONDS, nowMs)
+    this.#bucket.limit(rate, rate * BURST_SECONDS, nowMs)
+    if (this.#bucket.tokens(nowMs) > 0) return false
+    this.#held.set(reader, (this.#held.get(reader) ?? new Set<number>()).add(peer))
+    this.#alarm.set(nowMs + PAUSE_MS)
+    return true
+  }
+
+  wasRead(reader: R, peer: number, bytes: number): void {
+    if (this.#bucket !== undefined && this.#ports.isLearner(reader, peer)) this.#bucket.take(bytes, this.#ports.nowMs())
+  }
+
+  stop(): void {
+    this.#alarm.stop()
+  }
+}

@@ -1,0 +1,78 @@
+/** Replicas that are added under a throttle. */
+import { MOVE_RATE } from "@chronik-effect/core/config/MoveRate.ts"
+import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
+import { alterConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
+import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { Effect } from "effect"
+import type { Play, Scene } from "./Scene.ts"
+
+const TOPIC = "t"
+const VALUE = new Uint8Array(50_000)
+const RECORDS = 100
+
+const throttle = (scene: Scene, rate: number | undefined): void => {
+  const { name } = MOVE_RATE
+  scene.ask("the throttle", (kafka) =>
+    alterConfigs(kafka, { kind: "broker", name: "" }, [
+      rate === undefined ? { _tag: "Unset", name } : { _tag: "Set", name, value: String(rate) }
+    ])
+  )
+}
+
+const makeTopic = (scene: Scene, replicationFactor: number) => {
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1, replicationFactor }))
+  const leader = scene.leaderOf(TOPIC)
+  return { leader, other: scene.othersThan(leader)[0]! }
+}
+
+const write = (scene: Scene, records: number): void =>
+  scene.ask("the records", (kafka) =>
+    Effect.gen(function* () {
+      const producer = yield* makeProducer(kafka, { idempotent: true })
+      for (let i = 0; i < records; i++) yield* producer.send(TOPIC, 0, [{ value: VALUE }])
+    })
+  )
+
+const endAt = (scene: Scene, node: number): number => scene.partition(node, TOPIC)?.logEndOffset ?? 0
+
+/** The node that gets the new replica. */
+const move = (scene: Scene, records: number, rate: number): number => {
+  const { leader, other } = makeTopic(scene, 1)
+  write(scene, records)
+  throttle(scene, rate)
+  scene.ask("the move", (kafka) => reassign(kafka, TOPIC, [0], [leader, other]))
+  return other
+}
+
+const paced = (scene: Scene): void => {
+  const node = move(scene, RECORDS, 1_000_000)
+  const since = scene.kernel.nowMs()
+  scene.until("all is copied", () => endAt(scene, node) === RECORDS)
+  const tookMs = scene.kernel.nowMs() - since
+  // The last piece of up to 1 MiB is paid for afterwards.
+  scene.must(`5 MB at 1 MB/s take 3.5 to 5.5 s, not ${tookMs.toFixed(0)} ms`, tookMs > 3_500 && tookMs < 5_500)
+}
+
+const lifted = (scene: Scene): void => {
+  const node = move(scene, 2, 0)
+  scene.pass(1_000)
+  scene.must("nothing is copied at a rate of 0", endAt(scene, node) === 0)
+  throttle(scene, undefined)
+  scene.until("all is copied", () => endAt(scene, node) === 2, 200)
+}
+
+const counted = (scene: Scene): void => {
+  const { other } = makeTopic(scene, 3)
+  throttle(scene, 0)
+  scene.cluster.node(other).crash("killed")
+  write(scene, 2)
+  scene.cluster.node(other).start()
+  scene.until("it catches up", () => endAt(scene, other) === 2)
+}
+
+export const MOVE_SCENES: ReadonlyArray<Play> = [
+  { name: "a move keeps to its throttle", nodes: 3, play: paced },
+  { name: "a move goes on when its throttle is lifted", nodes: 3, play: lifted },
+  { name: "a replica that counts is not throttled", nodes: 3, play: counted }
+]
