@@ -31,6 +31,7 @@ import { MoveThrottle } from "./MoveThrottle.ts"
 import { type Charge, Partition } from "./Partition.ts"
 import { PartitionReplica, type ReplicaParts, recoveredReplica } from "./PartitionReplica.ts"
 import { Pause } from "./Pause.ts"
+import { makeReplicaSteps, type ReplicaSteps } from "./ReplicaSteps.ts"
 import { Replication, type ReplicationHost } from "./Replication.ts"
 import { ReplicaWrites } from "./ReplicaWrites.ts"
 
@@ -91,6 +92,7 @@ class Hosted {
   readonly #run: (start: Effect.Effect<unknown, never, Scope.Scope>) => void
   readonly #nowMillis: () => number
   readonly #measures: MeasureSet
+  readonly #steps: ReplicaSteps
 
   constructor(
     wal: Wal["Service"],
@@ -99,8 +101,10 @@ class Hosted {
     stores: PartitionStores["Service"],
     run: (start: Effect.Effect<unknown, never, Scope.Scope>) => void,
     nowMillis: () => number,
-    measures: MeasureSet
+    measures: MeasureSet,
+    steps: ReplicaSteps
   ) {
+    this.#steps = steps
     this.#measures = measures
     this.#wal = wal
     this.#proposer = proposer
@@ -113,7 +117,10 @@ class Hosted {
   applied(delta: MetadataDelta, image: MetadataImage, whole = false): void {
     // Deletions first: a topic that is made anew under its old name comes in a later command, but may share the delta's turn.
     for (const topic of delta.topicsDeleted) this.#drop(topic)
-    for (const topic of delta.topicsCreated) this.host(topic)
+    for (const topic of delta.topicsCreated) {
+      this.#steps.applied(topic, image.offset)
+      this.host(topic)
+    }
     if (this.replication !== undefined) this.#replicate(this.replication, delta, image, whole)
     for (const { topic, from } of delta.partitionsAdded) this.#extend(topic, from)
     for (const { topic, partition } of delta.partitionsChanged) this.#change(topic, partition)
@@ -185,10 +192,12 @@ class Hosted {
     this.#proposer.register(image.stream, { durable: (endOffset) => partition.durable(endOffset), failed })
     partition.onLeadership = () => {
       if (partition.isSettled) this.#measures.takeovers.record(partition.takeoverMicros)
+      this.#steps.leadership(partition)
       for (const listener of this.leadership) listener(partition)
     }
     hosted.partitions[image.partition] = partition
     this.created++
+    this.#steps.created(partition)
     return partition
   }
 
@@ -396,7 +405,8 @@ const make = Effect.fnUntraced(function* (among: Among | undefined) {
     yield* PartitionStores,
     (start) => void runFork(Scope.provide(start, scope)),
     () => clock.currentTimeMillisUnsafe(),
-    yield* Measures
+    yield* Measures,
+    yield* makeReplicaSteps
   )
   if (among !== undefined) hosting.replication = yield* makeReplication(hosting, among)
   for (const topic of metadata.image().topics()) hosting.host(topic)
