@@ -48,6 +48,11 @@ export const metricsPage = Effect.gen(function* () {
   yield* topicMetrics(page, partitions, image, measures)
   const fenced = [...image.brokers.values()].filter((broker) => broker.fenced).length
   clusterMetrics(page, (yield* MetadataLog).quorum(), nodeId, fenced, measures)
+  page.counter(
+    "chronik_replicas_created_total",
+    "Replicas made here, those opened at the start included.",
+    partitions.replicasCreated()
+  )
   replicaMetrics(page, partitions.replication)
   groupMetrics(page, yield* (yield* GroupCoordinator).summarize(endOffsets(partitions)))
   fiberMetrics(page, yield* Fibers)

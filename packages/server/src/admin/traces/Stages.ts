@@ -2,6 +2,8 @@
 import type { TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
+import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import { AskedOf } from "../../observe/Recorder.ts"
 import { At } from "../../observe/Rows.ts"
 
@@ -77,6 +79,14 @@ const handled = (row: Float64Array): ReadonlyArray<Stage> => {
   ]
 }
 
+/** What new partitions wait for between the apply and the answer. */
+const started = (row: Float64Array): ReadonlyArray<Stage> => {
+  const key = row[At.apiKey]!
+  if ((key !== CreateTopicsApi.key && key !== CreatePartitionsApi.key) || row[At.third] === 0) return []
+  const text = "The leaders of the new partitions made their replicas and began to serve."
+  return [{ name: "start", by: "leaders", text, untilMicros: row[At.answered]! }]
+}
+
 /** With the client's own part at the end, where it had one. A stage that was not passed is left out. */
 export const stagesOf = (
   row: Float64Array,
@@ -93,6 +103,7 @@ export const stagesOf = (
         : handled(row)
   return [
     ...own,
+    ...started(row),
     { name: "answer", by: "handler", text: "The answer was made.", untilMicros: row[At.answered]! },
     { name: "send", by: client, text: "The client did not take its answer.", untilMicros: row[At.sent]! }
   ]
