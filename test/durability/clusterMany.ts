@@ -1,19 +1,26 @@
 /**
  * Thousands of partitions on three real nodes: what they cost while nothing happens, and how long one that dies leaves its share
- * without a leader: `npm run bench:many -- [--topics 100] [--partitions 100]`.
+ * without a leader: `npm run bench:many -- [--topics 100] [--partitions 100] [--controller]`.
  *
  * Times hold for a machine of its own: three nodes and whoever asks them share the processors.
  */
-import { readFileSync } from "node:fs"
+import { existsSync, readFileSync } from "node:fs"
+import { join } from "node:path"
 import { parseArgs } from "node:util"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
+import { readTurns, type SecondOfTurns } from "../benchmark/LongestTurn.ts"
+import type { BrokerProcess } from "../support/BrokerProcess.ts"
 import { ask, balanced, statusOf } from "./cluster/Cluster.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
 
 const IDLE_MS = 10_000
 const WHOLE_MS_MAX = 120_000
 const LED_MS_MAX = 60_000
+const LOOK_MS = 10
+/** New leaders commit their markers and report after they are named. */
+const AFTERMATH_MS = 2_000
 /** Of `/proc`: a hundredth of a second. */
 const TICK_MS = 10
 const MIB = 1024 * 1024
@@ -30,6 +37,39 @@ const residentMib = (pid: number): number => {
   return Math.round((pages * 4096) / MIB)
 }
 
+/** Waits until the node has told of the time up to `untilMs`. */
+const turnsOf = async (node: BrokerProcess, untilMs: number): Promise<ReadonlyArray<SecondOfTurns>> => {
+  const file = join(node.dataDir, "turns.txt")
+  while (node.running) {
+    const turns = existsSync(file) ? readTurns(readFileSync(file, "utf8")) : []
+    if (turns.some(({ at }) => at >= untilMs)) return turns
+    await pause(LOOK_MS)
+  }
+  throw new Error(`A node that was to survive has ended:\n${node.output}`)
+}
+
+/** Asks for one topic at a time: an answer about all of them would be the longest turn itself. */
+const ledElsewhere = Effect.fnUntraced(function* (client: KafkaClient, topics: number, dead: number) {
+  for (let i = 0; i < topics; ) {
+    const { partitions } = (yield* client.metadata([`many-${i}`])).topics[0]!
+    if (partitions.length > 0 && partitions.every(({ leaderId }) => leaderId > 0 && leaderId !== dead)) i++
+    else yield* Effect.sleep(LOOK_MS)
+  }
+}, Effect.timeout(LED_MS_MAX))
+
+const failOver = async (nodes: Nodes, topics: number, dead: number) => {
+  const survivors = nodes.processes.filter((_, i) => i + 1 !== dead)
+  for (const { pid } of survivors) process.kill(pid, "SIGUSR2")
+  await Promise.all(survivors.map((node) => turnsOf(node, Date.now())))
+  const since = Date.now()
+  await nodes.processes[dead - 1]!.end("SIGKILL")
+  await ask(survivors.map(({ bootstrap }) => bootstrap).join(","), (client) => ledElsewhere(client, topics, dead))
+  const ledElsewhereMs = Date.now() - since
+  const turns = await Promise.all(survivors.map((node) => turnsOf(node, Date.now() + AFTERMATH_MS)))
+  const longestTurnMs = turns.map((all) => Math.max(...all.filter(({ at }) => at > since).map((one) => one.longestMs)))
+  return { ledElsewhereMs, longestTurnMs }
+}
+
 export interface ManyReport {
   readonly partitions: number
   readonly createdMs: number
@@ -39,10 +79,12 @@ export interface ManyReport {
   readonly idlePercent: ReadonlyArray<number>
   /** From the kill until the metadata names a living leader for each partition. */
   readonly ledElsewhereMs: number
+  /** By survivor: processor time of the longest turn of its event loop during the fail-over. */
+  readonly longestTurnMs: ReadonlyArray<number>
 }
 
-export const clusterMany = async (topics: number, partitions: number): Promise<ManyReport> => {
-  const nodes = await Nodes.make({ links: false })
+export const clusterMany = async (topics: number, partitions: number, killsController = false): Promise<ManyReport> => {
+  const nodes = await Nodes.make({ links: false, entry: join(import.meta.dirname, "cluster/TimedNode.js") })
   try {
     await nodes.start()
     const started = performance.now()
@@ -62,17 +104,8 @@ export const clusterMany = async (topics: number, partitions: number): Promise<M
     const idlePercent = pids.map((pid, i) => Number((((processorMs(pid) - before[i]!) / IDLE_MS) * 100).toFixed(1)))
     const resident = pids.map(residentMib)
     const { controller } = await statusOf(nodes.bootstrap)
-    const dead = controller % NODES
-    const others = nodes.bootstraps.filter((_, i) => i !== dead).join(",")
-    const since = performance.now()
-    await nodes.processes[dead]!.end("SIGKILL")
-    for (;;) {
-      const status = await statusOf(others)
-      if (status.partitions.every(({ leader }) => leader > 0 && leader !== dead + 1)) break
-      if (performance.now() - since > LED_MS_MAX) throw new Error(`node ${dead + 1} still leads after ${LED_MS_MAX} ms`)
-    }
-    const ledElsewhereMs = Math.round(performance.now() - since)
-    return { partitions: topics * partitions, createdMs, residentMib: resident, idlePercent, ledElsewhereMs }
+    const failed = await failOver(nodes, topics, killsController ? controller : (controller % NODES) + 1)
+    return { partitions: topics * partitions, createdMs, residentMib: resident, idlePercent, ...failed }
   } finally {
     await nodes.dispose()
   }
@@ -80,8 +113,13 @@ export const clusterMany = async (topics: number, partitions: number): Promise<M
 
 if (import.meta.main) {
   const { values } = parseArgs({
-    options: { topics: { type: "string", default: "100" }, partitions: { type: "string", default: "100" } }
+    options: {
+      topics: { type: "string", default: "100" },
+      partitions: { type: "string", default: "100" },
+      controller: { type: "boolean" }
+    }
   })
-  process.stdout.write(`${JSON.stringify(await clusterMany(Number(values.topics), Number(values.partitions)))}\n`)
+  const report = await clusterMany(Number(values.topics), Number(values.partitions), values.controller)
+  process.stdout.write(`${JSON.stringify(report)}\n`)
   process.exit(0)
 }
