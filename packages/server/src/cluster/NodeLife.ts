@@ -65,6 +65,8 @@ const SERVING_MS = 2_000
 const DISCONNECTED_MS_MAX = 300
 /** How long a promise waits for the metadata that it refers to. */
 const PROMISE_WAIT_MS = 200
+/** So long after the desk found work in a round of the event loop, further work waits for the next round. */
+const ROUND_MS = 5
 
 interface LifeParts {
   readonly host: ClusterHost["Service"]
@@ -105,6 +107,8 @@ class Life {
   readonly #parts: LifeParts
   readonly #alarm: Alarm
   #passing = false
+  /** Undefined while the desk has had no work in this round. */
+  #busySinceMs: number | undefined
 
   constructor(parts: LifeParts, broker: BrokerConfig, random: Prng, registration: DeskPorts["registration"]) {
     const { host, metadata, shared, replication, acquaintance } = parts
@@ -156,8 +160,7 @@ class Life {
     try {
       const image = metadata.image()
       if (!desk.controller.active && shared.log.isSettledBelow(image.offset)) this.#beginTerm(image)
-      // In slices: a fail-over of thousands of partitions lets others have their turn.
-      if (desk.pump()) nextRound(this.pass)
+      this.#pump()
     } finally {
       this.#passing = false
     }
@@ -166,6 +169,20 @@ class Life {
     if (desk.registered) Deferred.doneUnsafe(this.registered, Exit.void)
     if (desk.mayStop) Deferred.doneUnsafe(this.mayStop, Exit.void)
     if (desk.refused) Deferred.doneUnsafe(this.refused, Exit.void)
+  }
+
+  /** Each input pumps a slice, and each slice brings inputs: without a bound a large fail-over would be one turn of the loop. */
+  #pump(): void {
+    const { host, shared } = this.#parts
+    const nowMs = host.nowMs()
+    const isDeposed = this.desk.controller.active && !shared.log.leads()
+    if (!isDeposed && nowMs - (this.#busySinceMs ?? nowMs) > ROUND_MS) return
+    if (!this.desk.pump() || this.#busySinceMs !== undefined) return
+    this.#busySinceMs = nowMs
+    nextRound(() => {
+      this.#busySinceMs = undefined
+      this.pass()
+    })
   }
 
   /** Everybody has a full session, but for those who are known to be away: whose end made this node the controller is one of them. */
