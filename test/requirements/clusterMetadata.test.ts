@@ -1,0 +1,88 @@
+/** Metadata on three real nodes. Times are asserted with room for a shared machine: `npm run bench:metadata` has the figures. */
+
+import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { alterConfigs, describeConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
+import { Effect } from "effect"
+import { afterAll, beforeAll, expect, it } from "vitest"
+import type { AdminApi } from "../../packages/cli/src/admin/AdminApi.ts"
+import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
+import { CLIENTS, measureMetadata } from "../benchmark/metadata.ts"
+import { ask, whole } from "../durability/cluster/Cluster.ts"
+import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
+import { PATIENCE_MS } from "../support/DevCluster.ts"
+
+const PATIENT = { timeout: 60_000 }
+
+let nodes: Nodes
+let addresses: ReadonlyArray<string>
+let admins: ReadonlyArray<AdminApi>
+
+beforeAll(async () => {
+  nodes = await Nodes.make({ links: false, args: ["--admin-port", "0", "--set", "metadata.acks=leader"] })
+  await nodes.start()
+  await whole(nodes.bootstrap, PATIENCE_MS)
+  addresses = nodes.processes.map(({ output }) => /admin\s+\D*(127\.0\.0\.1:\d+)/.exec(output)![1]!)
+  admins = addresses.map((address) => connectAdmin({ address }))
+}, PATIENCE_MS)
+afterAll(() => nodes.dispose())
+
+const setLevel = (value: string) =>
+  ask(nodes.bootstrap, (client) =>
+    Effect.forEach([1, 2, 3], (node) => {
+      const resources = [
+        { resourceType: 8, resourceName: String(node), configs: [{ name: "root", configOperation: 0, value }] }
+      ]
+      return client.atBroker(node, (connection) => connection.request(IncrementalAlterConfigsApi, { resources }))
+    })
+  )
+
+const lines = (pattern: RegExp): number => nodes.processes.flatMap(({ output }) => output.match(pattern) ?? []).length
+
+const replicasCreated = async (): Promise<number> => {
+  const pages = await Promise.all(addresses.map(async (address) => (await fetch(`http://${address}/metrics`)).text()))
+  return pages.reduce((sum, page) => sum + Number(/^chronik_replicas_created_total (\d+)/m.exec(page)?.[1]), 0)
+}
+
+it("R9, R43: each replica of a new topic is created once, and the steps show in metric, log and trace", async () => {
+  await setLevel("DEBUG")
+  await admins[0]!.createTopic({ topic: "steps", partitions: 5, replicationFactor: 2 })
+  await expect.poll(replicasCreated, PATIENT).toBe(10)
+  await expect.poll(() => lines(/The creation of topic steps is applied/g), PATIENT).toBe(NODES)
+  await expect.poll(() => lines(/The replica of steps-\d is created/g), PATIENT).toBe(10)
+  await expect.poll(() => lines(/This node leads steps-\d in epoch 0/g), PATIENT).toBe(5)
+  await setLevel("WARN")
+  const [trace] = await admins[0]!.traces({ order: "last", api: "CreateTopics" })
+  expect(trace!.spans.map(({ name }) => name)).toEqual(expect.arrayContaining(["decide", "commit", "start"]))
+})
+
+it("R16: the banner warns of metadata.acks=leader", () => {
+  expect(lines(/metadata\.acks=leader: a fail-over may lose/g)).toBe(NODES)
+})
+
+const ALL = { kind: "broker", name: "" } as const
+const RATE = "leader.replication.throttled.rate"
+
+const setRate = (bootstrap: string, value: string) =>
+  ask(bootstrap, (client) => alterConfigs(client, ALL, [{ _tag: "Set", name: RATE, value }]))
+
+it("R16, R17: what is written through one node is read at once on each, though it was answered early", async () => {
+  let rate = 1_000_000
+  for (const writer of nodes.bootstraps) {
+    for (const reader of nodes.bootstraps) {
+      await setRate(writer, String(++rate))
+      expect(await ask(reader, (client) => describeConfigs(client, ALL))).toMatchObject([
+        { name: RATE, value: String(rate) }
+      ])
+    }
+  }
+})
+
+it("R41: a throttle that is no number is refused", async () => {
+  await expect(setRate(nodes.bootstrap, "fast")).rejects.toThrow(`Invalid value fast for configuration ${RATE}`)
+})
+
+it("R6: 128 creations do not queue up; R13: a query waits for no timeout", async () => {
+  const { timings } = await Effect.runPromise(measureMetadata(nodes.bootstrap, NODES))
+  expect(timings["128 creations at once"].p50Ms).toBeLessThan(CLIENTS * timings["topic creation"].p50Ms)
+  expect(timings["metadata query"].p50Ms).toBeLessThan(100)
+})
