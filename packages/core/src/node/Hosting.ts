@@ -144,7 +144,9 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
       if (hosted?.placed === undefined || !isPlacedAlike(hosted.placed, changed)) this.#place(topic, changed, true)
       else hosted.placed = changed
     }
-    for (const topic of delta.topicConfigsChanged) for (const p of topic.partitions) this.#assign(topic, p)
+    // Topics inherit `min.insync.replicas` from the broker.
+    const reconfigured = delta.brokerConfigsChanged ? image.topics() : delta.topicConfigsChanged
+    for (const topic of reconfigured) for (const p of topic.partitions) this.#assign(topic, p)
     if (delta.brokersChanged) this.#reportReturned(image)
     // The own registration decides what may be led (rule 19). Where learners live is among the partitions that have changed.
     if (image.brokers.get(this.#self.node) === before) return
