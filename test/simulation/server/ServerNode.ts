@@ -63,6 +63,8 @@ export class ServerNode {
   /** Once it serves. */
   services: Context.Context<Services> | undefined
   lives = 0
+  /** What it has logged as errors, in all lives. */
+  readonly errors: Array<string> = []
   readonly #parts: NodeParts
   readonly #random: Prng
   #scope: Scope.Closeable | undefined
@@ -130,9 +132,10 @@ export class ServerNode {
       wal: WAL,
       placedBytesMin: PLACED_BYTES_MIN
     }
-    const lines = Logger.make<unknown, void>(({ logLevel, message }) =>
+    const lines = Logger.make<unknown, void>(({ logLevel, message }) => {
+      if (logLevel === "Error") this.errors.push(String(message))
       kernel.trace(node, () => `${logLevel}: ${Array.isArray(message) ? message.join(" ") : message}`)
-    )
+    })
     const layerOf = (config: NodeConfigShape): Layer.Layer<Services, unknown, NodeConfig | LogLevels> =>
       peers === undefined ? layerAlone(config, ground) : layerAmong(config, life, ground)
     return Layer.unwrap(Effect.map(NodeConfig, layerOf)).pipe(

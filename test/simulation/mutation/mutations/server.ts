@@ -121,14 +121,16 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "order of writes",
     "replication/ReplicaWrites.ts",
     "if (this.#waiting.length === 0 && attempt()) return",
-    "if (attempt()) return"
+    "if (attempt()) return",
+    { scene: "a follower that lacks more than its log has room for gets it whole and in order" }
   ),
   planted(
     "who waits in an epoch that ends goes on waiting",
     "fail-over",
     "replication/Partition.ts",
     "    this.#waiters.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)\n",
-    ""
+    "",
+    { scene: "a produce that waits at a deposed leader is refused" }
   ),
   planted(
     "records are deleted on the leader only when that is answered",
@@ -174,14 +176,16 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "metadata log",
     "metadata/RaftShell.ts",
     "while (count < this.#written.length && this.#written[count]!.endAddress <= durableAddress) count++",
-    "while (count < this.#written.length && durableAddress > 0) count++"
+    "while (count < this.#written.length && durableAddress > 0) count++",
+    { scene: "a change that is answered survives a power cut, also right behind another one" }
   ),
   planted(
     "what a snapshot has replaced comes back",
     "metadata log",
     "metadata/RaftShell.ts",
     "if (snapshot !== undefined && this.#entriesWritten === 0) {",
-    "if (snapshot !== undefined && this.#entriesWritten < 0) {"
+    "if (snapshot !== undefined && this.#entriesWritten < 0) {",
+    { scene: "a node that was given a snapshot goes on from it, also after a restart" }
   ),
   planted(
     "a vote is not copied to where it outlives its segment",
@@ -195,21 +199,24 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "memory",
     "replication/PartitionReplica.ts",
     "  return { batches, bytes, release: read.leases.length === 0 ? undefined : () => release(read) }",
-    "  release(read)\n  return { batches, bytes }"
+    "  release(read)\n  return { batches, bytes }",
+    { scene: "a follower that lacks more than its log has room for gets it whole and in order" }
   ),
   planted(
     "the directory of a partition that is gone stays",
     "topics and moves",
     "storage/log/PartitionStores.ts",
     "    context.disk.rename(segments.directory, doomed)\n",
-    ""
+    "",
+    { scene: "the directory of a deleted topic goes" }
   ),
   planted(
     "nobody is told when a leader's epoch is committed",
     "fail-over",
     "replication/Partition.ts",
     "    this.wakeReaders()\n    this.onLeadership()\n  }\n\n  /** Rule 5",
-    "    this.wakeReaders()\n  }\n\n  /** Rule 5"
+    "    this.wakeReaders()\n  }\n\n  /** Rule 5",
+    { scene: "a committed transaction is brought to its end by the next coordinator" }
   ),
   planted(
     "parked readers are not woken by what is committed",
@@ -231,8 +238,9 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a stop forgets to hand over and to wait",
     "stop",
     "cluster/NodeLife.ts",
-    "      unsubscribe()\n      this.#alarm.stop()",
-    "      unsubscribe()"
+    "return Deferred.await(life.mayStop)",
+    "return Effect.void",
+    { scene: "a node that stops hands over first" }
   ),
   planted(
     "ids of producers are given out twice",
@@ -240,6 +248,30 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "coordinator/ProducerIds.ts",
     "firstProducerId(store.image().clusterId) + result.first",
     "firstProducerId(store.image().clusterId)"
+  ),
+  planted(
+    "a change is answered early before it is on any disk",
+    "metadata log",
+    "metadata/RaftShell.ts",
+    "this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, answer })",
+    "answer()",
+    { scene: "metadata.acks=leader waits for the controller's disk only" }
+  ),
+  planted(
+    "a change that is answered early takes effect at once",
+    "metadata log",
+    "metadata/MetadataState.ts",
+    "const { result } = replay(this.image, decodeCommand(waiter.payload), this.image.offset)",
+    "const { result, image } = replay(this.image, decodeCommand(waiter.payload), this.image.offset)\n    this.image = image.with({ offset: this.image.offset })",
+    { scene: "a change that was answered early and lost is applied nowhere" }
+  ),
+  planted(
+    "reads do not wait for what was answered early",
+    "metadata log",
+    "metadata/RaftShell.ts",
+    "      raft.announced(next.index)\n",
+    "",
+    { scene: "a change builds on one that was answered early" }
   ),
   ...TRANSACTION_MUTATIONS
 ]

@@ -3,6 +3,7 @@ import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
 import { restless } from "../ServerAtRest.ts"
@@ -11,6 +12,7 @@ import type { Begun, Play, Scene } from "./Scene.ts"
 const TOPIC = "t"
 const KEY = "retention.ms"
 const EARLY = { "metadata.acks": "leader" }
+const EVEN_DISKS = ["fsyncJitterMs=0"]
 /** No sync ends while a scene looks. */
 const STUCK = 1_000_000
 /** Many round trips and syncs, and less than any timeout. */
@@ -104,9 +106,60 @@ const lost = (scene: Scene): void => {
   scene.must("nor when it has read its disk again", allHave(scene, undefined))
 }
 
+/** Two flights of the log: the end of the first says nothing of the second. */
+const twoFlights = (scene: Scene): void => {
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1, replicationFactor: 1 }))
+  slowDown(scene, [1], 1_000)
+  change(scene, 1, "1000")
+  const second = change(scene, 1, "2000")
+  scene.until("the second change is answered", () => isAcknowledged(second))
+  scene.cluster.node(1).crash("lost")
+  slowDown(scene, [1], 1)
+  scene.begin()
+  scene.must("it is still there", allHave(scene, "2000"))
+}
+
+const bySnapshot = (scene: Scene): void => {
+  const { controller, others } = begun(scene)
+  const { cluster } = scene
+  const restart = (nodes: ReadonlyArray<number>): void => {
+    for (const node of nodes) cluster.node(node).crash("killed")
+    for (const node of nodes) cluster.node(node).start()
+    scene.until("they serve", () => nodes.every((node) => cluster.node(node).services !== undefined))
+  }
+  const away = others[0]!
+  cluster.node(away).crash("killed")
+  scene.must("the change is made", isAcknowledged(change(scene, controller, "1000")))
+  const logOf = (node: number) => Context.get(cluster.node(node).services!, MetadataLog)
+  const { committedOffset } = logOf(controller).quorum()
+  scene.until("snapshots cover it", () =>
+    scene.othersThan(away).every((node) => logOf(node).snapshotOffset() >= committedOffset)
+  )
+  // After a restart they have no entries left to send.
+  restart(scene.othersThan(away))
+  scene.pass(10 * AMPLE_MS)
+  cluster.node(away).start()
+  rest(scene)
+  restart([away])
+  rest(scene)
+  scene.must("all have the change", allHave(scene, "1000"))
+}
+
 export const METADATA_SCENES: ReadonlyArray<Play> = [
-  { name: "a change of configs waits for the disks of a majority", nodes: 3, play: byQuorum },
+  { name: "a change of configs waits for the disks of a majority", nodes: 3, sets: EVEN_DISKS, play: byQuorum },
   { name: "metadata.acks=leader waits for the controller's disk only", nodes: 3, broker: EARLY, play: byLeader },
   { name: "a change builds on one that was answered early", nodes: 3, broker: EARLY, play: inOrder },
-  { name: "a change that was answered early and lost is applied nowhere", nodes: 3, broker: EARLY, play: lost }
+  { name: "a change that was answered early and lost is applied nowhere", nodes: 3, broker: EARLY, play: lost },
+  {
+    name: "a change that is answered survives a power cut, also right behind another one",
+    nodes: 1,
+    sets: EVEN_DISKS,
+    play: twoFlights
+  },
+  {
+    name: "a node that was given a snapshot goes on from it, also after a restart",
+    nodes: 3,
+    broker: { "metadata.log.max.record.bytes.between.snapshots": "1" },
+    play: bySnapshot
+  }
 ]

@@ -1,7 +1,8 @@
 /** Nodes that fail and start again, and appends that wait. */
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { createTopic, deleteTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
+import type { Left } from "../ServerNode.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const failedStart = ({ cluster, until, must }: Scene): void => {
@@ -30,11 +31,45 @@ const noRoom = (scene: Scene): void => {
   scene.must("all are answered", answered === 16)
 }
 
+const deleted = (scene: Scene): void => {
+  const configs = new Map([["file.delete.delay.ms", "0"]])
+  scene.ask("more records than the log keeps", (kafka) =>
+    Effect.gen(function* () {
+      yield* createTopic(kafka, { name: "doomed", partitions: 1, replicationFactor: 1, configs })
+      const producer = yield* makeProducer(kafka, { idempotent: true })
+      for (let i = 0; i < 8; i++) yield* producer.send("doomed", 0, [{ value: LARGE }])
+    })
+  )
+  const { disk, directory } = scene.partition(1, "doomed")!.store.context
+  const isThere = () => disk.list(directory).some((name) => name.includes("doomed"))
+  scene.until("it has a directory", isThere)
+  scene.ask("the deletion", (kafka) => deleteTopic(kafka, "doomed"))
+  scene.until("its directory is gone", () => !isThere())
+}
+
+const stops = (scene: Scene): void => {
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: "t", partitions: 1, replicationFactor: 3 }))
+  const old = scene.leaderOf("t")
+  let left: Left | undefined
+  scene.cluster.node(old).stop((found) => {
+    left = found
+  })
+  scene.until("it has stopped", () => left !== undefined)
+  const { fibers, owed, sockets } = left!
+  scene.must("it leaves nothing behind", fibers.length + owed + sockets.length === 0)
+  scene.must(
+    "another node leads already",
+    scene.othersThan(old).some((node) => scene.partition(node, "t")!.leads)
+  )
+}
+
 export const NODE_SCENES: ReadonlyArray<Play> = [
   {
     name: "a node whose disk fails while it starts ends, and whoever watches over it starts it again",
     nodes: 3,
     play: failedStart
   },
-  { name: "an append that waits for its turn is answered", nodes: 1, play: noRoom }
+  { name: "an append that waits for its turn is answered", nodes: 1, play: noRoom },
+  { name: "the directory of a deleted topic goes", nodes: 1, play: deleted },
+  { name: "a node that stops hands over first", nodes: 3, play: stops }
 ]

@@ -1,10 +1,13 @@
 /** Logs of replicas, where leaders come and go, and those who read them. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { alterConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
 import type { Connection } from "@chronik-effect/server/client/kafka/Connection.ts"
 import { fetchOnce } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { type Acks, makeProducer, produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
-import { Effect } from "effect"
+import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import { Context, Effect } from "effect"
 import { compareLogs, logOf } from "../ServerAtRest.ts"
 import type { Play, Scene } from "./Scene.ts"
 
@@ -74,7 +77,87 @@ const waits = (scene: Scene): void => {
   scene.must(`the reader hears of it at once, not after ${tookMs.toFixed(0)} ms`, tookMs < LATER_MS)
 }
 
+/** Asks that node with acks=all; ends with the error code. */
+const askAll = (scene: Scene, node: number, topicId: string) =>
+  scene.start(
+    scene.connection(node).pipe(
+      Effect.flatMap((connection) => writeAt(connection, topicId, -1, "for all")),
+      Effect.match({ onSuccess: () => ErrorCode.NONE, onFailure: ({ code }) => code })
+    )
+  )
+
+const outlived = (scene: Scene): void => {
+  const topicId = makeTopic(scene)
+  write(scene, "of all")
+  const old = scene.leaderOf(TOPIC)
+  scene.part(old, scene.othersThan(old))
+  const asked = askAll(scene, old, topicId)
+  scene.until("the old leader has appended it", () => scene.partition(old, TOPIC)!.logEndOffset === 2)
+  scene.leaderOf(TOPIC, 0, old)
+  write(scene, "of the next, at the same offset")
+  scene.part(old, scene.othersThan(old), false)
+  const exit = scene.ended("the produce", asked)
+  scene.must("it is sent to the new leader", exit._tag === "Success" && exit.value === ErrorCode.NOT_LEADER_OR_FOLLOWER)
+}
+
+const stricter = (scene: Scene): void => {
+  const topicId = makeTopic(scene)
+  write(scene, "of a majority")
+  scene.ask("the config", (kafka) =>
+    alterConfigs(kafka, { kind: "broker", name: "" }, [{ _tag: "Set", name: "min.insync.replicas", value: "3" }])
+  )
+  scene.pass(LATER_MS)
+  const leader = scene.leaderOf(TOPIC)
+  const disk = scene.cluster.disk(scene.othersThan(leader)[0]!)
+  disk.slowDown(1_000_000)
+  const asked = askAll(scene, leader, topicId)
+  scene.pass(LATER_MS)
+  scene.must("two disks are not enough", asked.exit === undefined)
+  disk.slowDown(1)
+  const exit = scene.ended("the produce", asked)
+  scene.must("three are", exit._tag === "Success" && exit.value === ErrorCode.NONE)
+}
+
+const BATCHES = 60
+const BATCH_RECORDS = 1_000
+
+const farBehind = (scene: Scene): void => {
+  const topicId = makeTopic(scene)
+  const leader = scene.leaderOf(TOPIC)
+  const away = scene.cluster.node(scene.othersThan(leader).find((node) => node !== scene.controller)!)
+  away.crash("killed")
+  scene.ask("the records", (kafka) =>
+    Effect.gen(function* () {
+      const producer = yield* makeProducer(kafka, { idempotent: true })
+      const records = Array.from({ length: BATCH_RECORDS }, () => ({ value: new Uint8Array(40) }))
+      for (let i = 0; i < BATCHES; i++) yield* producer.send(TOPIC, 0, records)
+    })
+  )
+  away.start()
+  scene.until("it has caught up", () => {
+    const hosted = away.services && Context.get(away.services, Partitions).replication!.hosting.get(topicId, 0)
+    if (hosted === undefined) return false
+    const { offset } = hosted.replica.durablePosition
+    scene.must("what it takes for durable is written", offset <= hosted.shell.partition.store.logEndOffset)
+    return offset === BATCHES * BATCH_RECORDS
+  })
+  scene.must(`it was sent nothing damaged: ${away.errors}`, away.errors.length === 0)
+}
+
 export const REPLICA_SCENES: ReadonlyArray<Play> = [
   { name: "what only a deposed leader has gives way to what the next one wrote", nodes: 3, play: deposed },
-  { name: "a reader that waits is told at once of what is committed", nodes: 3, play: waits }
+  { name: "a reader that waits is told at once of what is committed", nodes: 3, play: waits },
+  { name: "a produce that waits at a deposed leader is refused", nodes: 3, play: outlived },
+  {
+    name: "min.insync.replicas of all brokers holds for the topics that are there",
+    nodes: 3,
+    sets: ["fsyncJitterMs=0"],
+    play: stricter
+  },
+  {
+    name: "a follower that lacks more than its log has room for gets it whole and in order",
+    nodes: 3,
+    sets: ["fsyncJitterMs=0"],
+    play: farBehind
+  }
 ]
