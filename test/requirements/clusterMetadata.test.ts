@@ -1,5 +1,7 @@
 /** Metadata on three real nodes. Times are asserted with room for a shared machine: `npm run bench:metadata` has the figures. */
 
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { alterConfigs, describeConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
 import { Effect } from "effect"
@@ -81,8 +83,40 @@ it("R41: a throttle that is no number is refused", async () => {
   await expect(setRate(nodes.bootstrap, "fast")).rejects.toThrow(`Invalid value fast for configuration ${RATE}`)
 })
 
+it("R41: a move is no faster than its throttle", async () => {
+  const admin = admins[0]!
+  const topic = "moved"
+  await admin.createTopic({ topic, partitions: 1, replicationFactor: 1 })
+  for (let i = 0; i < 10; i++) await admin.produce({ topic, records: [{ value: "x".repeat(500_000) }] })
+  const { leader } = (await admin.topic({ topic })).partitions[0]!
+  await setRate(nodes.bootstrap, "1000000")
+  const since = performance.now()
+  expect(await admin.reassign({ topic, replicas: [leader, (leader % NODES) + 1] })).toEqual([])
+  await whole(nodes.bootstrap, PATIENCE_MS)
+  // 5 MB, less the burst and the last piece.
+  expect(performance.now() - since).toBeGreaterThan(3_000)
+})
+
 it("R6: 128 creations do not queue up; R13: a query waits for no timeout", async () => {
   const { timings } = await Effect.runPromise(measureMetadata(nodes.bootstrap, NODES))
   expect(timings["128 creations at once"].p50Ms).toBeLessThan(CLIENTS * timings["topic creation"].p50Ms)
   expect(timings["metadata query"].p50Ms).toBeLessThan(100)
+})
+
+it("R5, R13: without a majority a creation times out, and queries are still answered", async () => {
+  await whole(nodes.bootstrap, PATIENCE_MS)
+  await admins[0]!.createTopic({ topic: "known", partitions: 1, replicationFactor: NODES })
+  await Promise.all(nodes.processes.slice(1).map((node) => node.end("SIGKILL")))
+  await ask(nodes.bootstraps[0]!, (client) =>
+    client.atBroker(1, (connection) =>
+      Effect.gen(function* () {
+        const topics = [{ name: "late", numPartitions: 1, replicationFactor: 1 }]
+        const made = yield* connection.request(CreateTopicsApi, { topics, timeoutMs: 200 })
+        expect(made.topics[0]!.errorCode).toBe(ErrorCode.REQUEST_TIMED_OUT)
+        const names = (yield* client.metadata(null)).topics.map(({ name }) => name)
+        expect(names).toContain("known")
+        expect(names).not.toContain("late")
+      })
+    )
+  )
 })
