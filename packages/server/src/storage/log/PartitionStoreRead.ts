@@ -21,6 +21,7 @@ import { StorageError } from "./SegmentsContext.ts"
 
 /** Bytes that may lie between an index entry and the batch that is looked for. */
 const LANDING_SLACK_BYTES = 8 * 1024
+const STEPPED_BYTES_MIN = 32 * 1024
 /** A synchronous read that takes longer went to the disk, not to the page cache: for a while all reads go to the pool. */
 const SLOW_READ_MICROS = 4_000
 const POOL_AFTER_SLOW_MICROS = 1_000_000
@@ -223,8 +224,10 @@ class FileScan {
     this.position = landing.position
     this.#expected = landing.baseOffset
     this.#landingLastOffset = landing.lastOffset
-    const slack = landing.baseOffset === read.nextOffset ? 0 : LANDING_SLACK_BYTES
-    this.want = this.#wanted(Math.max(RecordBatch.HEADER_BYTES, maxBytes - read.bytes) + slack)
+    if (landing.baseOffset === read.nextOffset) this.want = this.#piece(0)
+    // A large batch is stepped over by its header.
+    else if (file.landingSpan(read.nextOffset) > STEPPED_BYTES_MIN) this.want = this.#wanted(RecordBatch.HEADER_BYTES)
+    else this.want = this.#piece(LANDING_SLACK_BYTES)
   }
 
   /** Takes what was read at `position`. Owns `buffer` from now on: it goes with the slice or back. */
@@ -246,7 +249,7 @@ class FileScan {
     let start = -1
     while (read.nextOffset < this.#endOffset) {
       if (pos + RecordBatch.HEADER_BYTES > length) {
-        this.want = this.#wanted(BUFFER_BYTES)
+        this.want = this.#piece(LANDING_SLACK_BYTES)
         break
       }
       const size = this.#checked(bytes, pos, available - pos)
@@ -257,7 +260,7 @@ class FileScan {
         break
       }
       if (wanted && pos + size > length) {
-        this.want = this.#wanted(Math.max(size, Math.min(BUFFER_BYTES, this.#maxBytes - read.bytes)))
+        this.want = Math.max(size, this.#piece(0))
         break
       }
       if (end > this.#endOffset) {
@@ -313,8 +316,14 @@ class FileScan {
     this.#file.verified(position + start, position + end)
   }
 
+  /** What the answer has room for, as far as a pooled buffer holds it. */
+  #piece(slack: number): number {
+    const room = Math.max(RecordBatch.HEADER_BYTES, this.#maxBytes - this.#read.bytes)
+    return this.#wanted(Math.min(BUFFER_BYTES, room + slack))
+  }
+
   #wanted(bytes: number): number {
-    return Math.min(bytes, this.#file.size - this.position, Math.max(BUFFER_BYTES, bytes))
+    return Math.min(bytes, this.#file.size - this.position)
   }
 }
 

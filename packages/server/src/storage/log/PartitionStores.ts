@@ -214,6 +214,7 @@ const makeContext = Effect.fnUntraced(function* (
     wal,
     settlingBelow: 0,
     placedBytes: 0,
+    onBacklog: () => {},
     placedBytesMin: options.placedBytesMin ?? PLACED_BYTES_MIN,
     disk,
     dataDirectory: options.dataDir,

@@ -10,7 +10,8 @@
  * that frame must be durable and stay until a newer one is. `PlacedRecovery` reads them back.
  *
  * A batch goes through the WAL as usual where this is not so, while the settler or the cleaner has the files in hand, and when the
- * files refuse it.
+ * files refuse it. So does one that has too much before it; the settler is then asked to move that, or under a steady load no later
+ * batch would ever be placed.
  */
 import { PLACED_FRAME_BYTES, writePlacedFrame } from "@chronik-effect/core/log/LogFrames.ts"
 import {
@@ -87,12 +88,14 @@ export const place = (
   epoch: number,
   news: number
 ): number => {
-  const { wal } = store.context
+  const { wal, disk, directory } = store.context
+  if (baseOffset !== store.logEndOffset || !isFree(store)) return NOT_PLACED
   const taken = takenBytes(store)
-  if (taken < 0 || baseOffset !== store.logEndOffset || !isFree(store) || !isBounded(store)) return NOT_PLACED
+  if (taken < 0 && leavesRoom(disk, directory, TAKEN_BYTES_MAX)) store.context.onBacklog(store)
+  if (!isBounded(store) || taken < 0) return NOT_PLACED
   const written = taken + end - start
   // The log has its place already, and a start needs some.
-  if (!leavesRoom(store.context.disk, store.context.directory, written)) return NOT_PLACED
+  if (!leavesRoom(disk, directory, written)) return NOT_PLACED
   if (!wal.mayPlace(written, FRAMES_MAX * FRAME_BYTES)) return -1
   setBaseOffset(bytes, start, baseOffset)
   setPartitionLeaderEpoch(bytes, start, epoch)
@@ -113,12 +116,13 @@ export const place = (
   return address
 }
 
-/** Bytes of the batches that lie in the ring only; -1 when they are too many, or their segment is being settled. */
+/** Bytes of the batches that lie in the ring only; -1 when they are too many, have left it, or their segment is being settled. */
 const takenBytes = ({ index, context }: PartitionStore): number => {
   if (index.size > TAKEN_BATCHES_MAX) return -1
   let bytes = 0
   for (let i = 0; i < index.size; i++) {
     if (index.address(i) < context.settlingBelow) return -1
+    if (context.wal.view(index.address(i), index.length(i)) === undefined) return -1
     bytes += index.length(i)
   }
   return bytes <= TAKEN_BYTES_MAX ? bytes : -1

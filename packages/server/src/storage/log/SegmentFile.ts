@@ -150,6 +150,13 @@ export class SegmentFile {
     return { position: index.position(entry), baseOffset: -1, lastOffset: index.lastOffset(entry) }
   }
 
+  /** Bytes from the index entry before `offset` to the next one: far more than the index's interval where a large batch lies between. */
+  landingSpan(offset: number): number {
+    const index = this.offsetIndex()
+    const entry = index.entryBefore(offset)
+    return (entry + 1 < index.size ? index.position(entry + 1) : this.size) - (entry < 0 ? 0 : index.position(entry))
+  }
+
   offsetIndex(): OffsetIndex {
     if (this.#index === undefined) this.#loadIndexes()
     this.context.indexes.used(this)

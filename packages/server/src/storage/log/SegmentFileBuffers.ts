@@ -3,7 +3,7 @@
  * touch than to fill.
  *
  * The first ones lie in the memory that CRCs are computed in, so that a batch is checked without a copy. When all of a size
- * are out a plain one is made and forgotten after use; the number of those is the number of answers in flight beyond the
+ * are out a plain one is made, and used again unless the garbage collector comes first; the number of those is the number of answers in flight beyond the
  * pool, which the connections bound.
  */
 import { crcMemory } from "@chronik-effect/core/base/Crc32c.ts"
@@ -24,6 +24,7 @@ class Pool {
   readonly bytes: number
   readonly #kept: number
   readonly #free: Array<Uint8Array> = []
+  readonly #spare: Array<WeakRef<Uint8Array>> = []
   #made = 0
 
   constructor(bytes: number, kept: number) {
@@ -39,9 +40,17 @@ class Pool {
     return crcMemory(this.bytes)
   }
 
-  put(bytes: Uint8Array): void {
-    this.#free.push(bytes)
+  readonly put = (bytes: Uint8Array): void => void this.#free.push(bytes)
+
+  takeSpare(): Uint8Array {
+    for (let weak = this.#spare.pop(); weak !== undefined; weak = this.#spare.pop()) {
+      const bytes = weak.deref()
+      if (bytes !== undefined) return bytes
+    }
+    return new Uint8Array(this.bytes)
   }
+
+  readonly putSpare = (bytes: Uint8Array): void => void this.#spare.push(new WeakRef(bytes))
 
   get capacityBytes(): number {
     return this.bytes * this.#kept
@@ -69,10 +78,10 @@ export class SegmentFileBuffers {
     if (length > BUFFER_BYTES) return this.#leased(new Uint8Array(length), undefined)
     const pool = length <= SMALL_BYTES ? this.#small : this.#large
     const kept = pool.take()
-    return this.#leased(kept ?? new Uint8Array(pool.bytes), kept === undefined ? undefined : pool)
+    return kept === undefined ? this.#leased(pool.takeSpare(), pool.putSpare) : this.#leased(kept, pool.put)
   }
 
-  #leased(bytes: Uint8Array, pool: Pool | undefined): PooledBuffer {
+  #leased(bytes: Uint8Array, put: Pool["put"] | undefined): PooledBuffer {
     this.leased++
     this.#leasedBytes += bytes.length
     let released = false
@@ -83,7 +92,7 @@ export class SegmentFileBuffers {
         released = true
         this.leased--
         this.#leasedBytes -= bytes.length
-        pool?.put(bytes)
+        put?.(bytes)
       }
     }
   }

@@ -33,6 +33,8 @@ export interface StoreContext {
   readonly placedBytesMin: number
   /** Bytes that were, since the start. */
   placedBytes: number
+  /** A large batch could not, for all that lies before it in the WAL. The settler listens. */
+  onBacklog: (store: PartitionStore) => void
   readonly disk: Disk["Service"]
   readonly dataDirectory: string
   /** `<data directory>/topics`. */

@@ -21,24 +21,30 @@ import { type SupervisedOptions, supervise } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { walBatch } from "../log/PartitionStoreRead.ts"
-import { followed, rollHere } from "../log/PartitionStoreSegments.ts"
+import { rollHere } from "../log/PartitionStoreSegments.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
-import { BUFFER_BYTES, type PooledBuffer } from "../log/SegmentFileBuffers.ts"
-import { StorageError, type StoreContext } from "../log/SegmentsContext.ts"
-import { SegmentsWriter } from "../log/SegmentsWriter.ts"
+import { BUFFER_BYTES } from "../log/SegmentFileBuffers.ts"
+import { StorageError } from "../log/SegmentsContext.ts"
 import { Wal, WalFailed } from "../wal/Wal.ts"
 import { eraseDropped, eraser } from "./Eraser.ts"
 import { Lateness } from "./Lateness.ts"
-import { attempt, settleCuts, syncPlaced, syncWritten } from "./SettlerSync.ts"
+import {
+  committedPortion,
+  isIn,
+  lowestAddress,
+  type Portion,
+  type PortionParts,
+  portionOf,
+  settlePortion,
+  YIELD_BYTES
+} from "./Portions.ts"
+import { attempt, settleCuts, syncPlaced } from "./SettlerSync.ts"
 import { Unsettled } from "./Unsettled.ts"
 
 /** A partition with less than this in the WAL is carried forward instead of settled. */
 export const CARRIED_BYTES_MAX = 64 * 1024
 /** Part of a segment that carried frames may fill. */
 const CARRIED_SHARE = 1 / 8
-/** What the event loop waits for at a time: bytes that are copied and written, and batches that are looked at. */
-const YIELD_BYTES = 512 * 1024
-const YIELD_BATCHES = 1_000
 /** Each holds two pooled buffers and at most one thread of the pool, which has four unless somebody asks for more: two are left to the log's own syncs. */
 const PARTITIONS_AT_ONCE = 2
 
@@ -80,16 +86,11 @@ export class Settler extends Context.Service<
   }
 >()("chronik/Settler") {}
 
-interface Parts {
-  readonly wal: Wal["Service"]
+interface Parts extends PortionParts {
   readonly stores: PartitionStores["Service"]
-  readonly context: StoreContext
   readonly stats: SettlerStats
   readonly unsettled: Unsettled
   readonly dependents: Map<string, (segment: SettledSegment) => Effect.Effect<void, SettleError>>
-  /** Of the segment in hand: to be copied, and copied. */
-  bytes: number
-  bytesDone: number
 }
 
 interface SettleRequest {
@@ -98,15 +99,13 @@ interface SettleRequest {
   readonly done: Deferred.Deferred<void>
 }
 
-/** The first `count` batches of a partition's index, with what they weigh. */
-interface Portion {
-  readonly store: PartitionStore
-  readonly count: number
-  readonly bytes: number
-  /** Bytes that lie in the segment itself: what carrying would cost. */
-  readonly ownBytes: number
-  /** Some of it was carried forward before. */
-  readonly hasCarried: boolean
+/** What the settler is asked for, besides segments that are due. */
+interface Work {
+  readonly requests: Array<SettleRequest>
+  /** Partitions whose large batches are written twice until what they have in the WAL is in files. */
+  readonly backlogs: Set<PartitionStore>
+  /** For all sealed segments. */
+  readonly waiters: Array<Deferred.Deferred<void>>
 }
 
 const ERASER_FIBER: SupervisedOptions = {
@@ -132,21 +131,14 @@ const make = Effect.gen(function* () {
   }
   const lateness = new Lateness(wal, stores.context.disk, stores.context.dataDirectory)
   const wakeUps = yield* Queue.sliding<void>(1)
-  const waiters: Array<Deferred.Deferred<void>> = []
-  const requests: Array<SettleRequest> = []
+  const work: Work = { requests: [], backlogs: new Set(), waiters: [] }
   let begun = false
-  const oldestDue = () => lateness.oldestDue(waiters.length > 0)
-  const round = Effect.gen(function* () {
-    for (let request = requests.shift(); request !== undefined; request = requests.shift()) {
-      yield* settleRequested(parts, request)
-    }
-    for (let segment = oldestDue(); segment !== undefined; segment = oldestDue()) {
-      yield* settleSegment(parts, segment)
-      lateness.settled(segment.sequence)
-    }
-    for (const waiter of waiters.splice(0)) Deferred.doneUnsafe(waiter, Exit.void)
-  })
+  const round = settleAll(parts, work, lateness)
   const wake = () => void Queue.offerUnsafe(wakeUps, undefined)
+  stores.context.onBacklog = (store) => {
+    work.backlogs.add(store)
+    wake()
+  }
   const patientRound = waitingForRoom(round, () => makeRoom(parts), wake)
   yield* supervise(
     { name: "settler", part: "log", waits: { queue: "a sealed segment" }, restart: "always", onDown: wake },
@@ -159,13 +151,13 @@ const make = Effect.gen(function* () {
   )
   const idle = Effect.suspend(() => {
     const waiter = Deferred.makeUnsafe<void>()
-    waiters.push(waiter)
+    work.waiters.push(waiter)
     Queue.offerUnsafe(wakeUps, undefined)
     return Deferred.await(waiter)
   })
   yield* supervise(ERASER_FIBER, eraser(stores.context, idle))
   return Settler.of({
-    sealed: () => void Queue.offerUnsafe(wakeUps, undefined),
+    sealed: wake,
     dependent: (name, settle) => void parts.dependents.set(name, settle),
     begin: () => {
       begun = true
@@ -177,12 +169,31 @@ const make = Effect.gen(function* () {
     settleNow: (store, endOffset) =>
       Effect.suspend(() => {
         const done = Deferred.makeUnsafe<void>()
-        requests.push({ store, endOffset, done })
+        work.requests.push({ store, endOffset, done })
         Queue.offerUnsafe(wakeUps, undefined)
         return Deferred.await(done)
       }),
     stats
   })
+})
+
+/** Requests have their turn between segments: under a steady load there is always another one. */
+const settleAll = Effect.fnUntraced(function* (
+  parts: Parts,
+  { requests, backlogs, waiters }: Work,
+  lateness: Lateness
+) {
+  while (true) {
+    for (let request = requests.shift(); request !== undefined; request = requests.shift()) {
+      yield* settleRequested(parts, request)
+    }
+    yield* settleBacklogs(parts, backlogs)
+    const segment = lateness.oldestDue(waiters.length > 0)
+    if (segment === undefined) break
+    yield* settleSegment(parts, segment)
+    lateness.settled(segment.sequence)
+  }
+  for (const waiter of waiters.splice(0)) Deferred.doneUnsafe(waiter, Exit.void)
 })
 
 /** Nothing can be settled for now: nobody is to wait for it, and what is to be removed goes at once. */
@@ -287,58 +298,25 @@ const plan = (parts: Parts, sequence: number): { files: Array<Portion>; carried:
   return { files, carried }
 }
 
-const isIn = (sequence: number, segmentBytes: number, address: number): boolean =>
-  Math.floor(address / segmentBytes) === sequence
-
-/** Everything of the partition up to its last batch in the segment; undefined when it has none there any more. */
-const portionOf = (store: PartitionStore, sequence: number, segmentBytes: number): Portion | undefined => {
-  const { index } = store
-  if (store.deleted) return undefined
-  let count = 0
-  let bytes = 0
-  let ownBytes = 0
-  let total = 0
-  for (let i = 0; i < index.size; i++) {
-    const length = index.length(i)
-    total += length
-    if (isIn(sequence, segmentBytes, index.address(i))) {
-      count = i + 1
-      bytes = total
-      ownBytes += length
-    } else if (i >= index.risingFrom && index.address(i) > sequence * segmentBytes) break
-  }
-  return count === 0 ? undefined : { store, count, bytes, ownBytes, hasCarried: ownBytes < bytes }
-}
-
-/** A portion written to files and not yet confirmed. */
-interface Written {
-  readonly portion: Portion
-  readonly writer: SegmentsWriter
-  readonly version: number
-  /** Of the segment being settled. */
-  readonly startAddress: number
-}
-
-/** Everything that is committed below `endOffset`, wherever it lies; its copies stay in the WAL until their segments go. */
-const committedPortion = (store: PartitionStore, endOffset: number): Portion | undefined => {
-  const { index } = store
-  const committed = Math.min(store.owner?.highWatermark() ?? store.logEndOffset, endOffset)
-  let count = 0
-  let bytes = 0
-  while (count < index.size && index.endOffsetOf(count) <= committed) bytes += index.length(count++)
-  return count === 0 || store.deleted ? undefined : { store, count, bytes, ownBytes: bytes, hasCarried: true }
-}
-
-const lowestAddress = ({ store: { index }, count }: Portion): number => {
-  let lowest = Number.POSITIVE_INFINITY
-  for (let i = 0; i < count; i++) lowest = Math.min(lowest, index.address(i))
-  return lowest
-}
-
 const settleRequested = (parts: Parts, { store, endOffset, done }: SettleRequest) =>
   parts.unsettled
     .watch(store, settleCommitted(parts, store, endOffset))
     .pipe(Effect.ensuring(Effect.sync(() => Deferred.doneUnsafe(done, Exit.void))))
+
+const settleBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<PartitionStore>) {
+  for (const store of [...backlogs]) {
+    // A replica may know of more that is committed than its own disk has.
+    const { logEndOffset, version } = store
+    yield* parts.wal.flushed
+    backlogs.delete(store)
+    if (parts.unsettled.has(store)) continue
+    const portion = () => (store.version === version ? committedPortion(store, logEndOffset) : undefined)
+    // A shortage is told when its segment is due, and must not keep that from going first.
+    yield* Effect.catch(parts.unsettled.watch(store, settlePortion(parts, store, portion, lowestAddress)), (error) =>
+      error instanceof WalFailed ? Effect.fail(error) : Effect.logDebug(error.message)
+    )
+  }
+})
 
 const settleCommitted = Effect.fnUntraced(function* (parts: Parts, store: PartitionStore, endOffset?: number) {
   const portion = () => committedPortion(store, endOffset ?? Number.POSITIVE_INFINITY)
@@ -362,113 +340,6 @@ const settlePortions = (parts: Parts, sequence: number, portions: ReadonlyArray<
     }),
     { concurrency: PARTITIONS_AT_ONCE, discard: true }
   )
-
-const settlePortion = Effect.fnUntraced(function* (
-  parts: Parts,
-  store: PartitionStore,
-  portionNow: () => Portion | undefined,
-  addressOf: (portion: Portion) => number
-) {
-  if (store.segments.hasCuts) {
-    yield* parts.wal.flushed
-    yield* attempt(() => store.segments.applyCuts())
-  }
-  yield* followed(store)
-  const { version } = store
-  // Counted anew: after a change other batches may be there, and not yet durable ones must not get into files.
-  const portion = portionNow()
-  if (portion === undefined) return true
-  const startAddress = addressOf(portion)
-  store.isSettling = true
-  const gather = parts.context.buffers.lease(BUFFER_BYTES)
-  const input = parts.context.buffers.lease(BUFFER_BYTES)
-  const beginsAt = (offset: number) => store.rolls?.beginsAt(offset) ?? false
-  const writer = new SegmentsWriter(store.segments, store.identity.settings(), beginsAt, gather.bytes)
-  return yield* writePortion(parts, { portion, writer, version, startAddress }, input).pipe(
-    Effect.onExit((exit) =>
-      Effect.sync(() => {
-        store.isSettling = false
-        gather.release()
-        input.release()
-        if (Exit.isFailure(exit)) discard(parts, writer, store)
-      })
-    )
-  )
-})
-
-/** What a failed attempt left behind is no reason to lose why it failed. */
-const discard = (parts: Parts, writer: SegmentsWriter, store: PartitionStore): void => {
-  try {
-    writer.discard()
-  } catch (error) {
-    parts.context.report(
-      `The files in ${store.segments.directory} could not be cut back after a failed settle: ${String(error)}`
-    )
-  }
-}
-
-const writePortion = Effect.fnUntraced(function* (parts: Parts, written: Written, input: PooledBuffer) {
-  const { portion, writer, version, startAddress } = written
-  const { store, count } = portion
-  for (let i = 0; i < count; ) {
-    if (store.version !== version || store.deleted) return yield* voided(writer)
-    const from = i
-    const before = writer.bytes
-    i = yield* attempt(() => addSome(written, from, input.bytes))
-    parts.bytesDone += writer.bytes - before
-    const isFull = i < count && !writer.hasRoom(store.index.length(i))
-    if (isFull || i === count) yield* flushLater(writer)
-    else yield* Effect.yieldNow
-    if (parts.bytes > 0) parts.wal.settling(parts.bytesDone / parts.bytes)
-  }
-  yield* syncWritten(store, writer)
-  if (store.version !== version || store.deleted) return yield* voided(writer)
-  yield* attempt(() => confirm(parts, written))
-  // The copies that were carried forward outlive this segment in the WAL. Recovery must not take them for the end of the
-  // log when what followed them is in files only: the checkpoint says up to where files are right.
-  if (portion.hasCarried) parts.context.controlWritten(startAddress)
-  return true
-})
-
-/** As many batches as the event loop may wait for, from the `i`th on. Answers which is the next one. */
-const addSome = ({ portion, writer }: Written, i: number, input: Uint8Array): number => {
-  let bytes = 0
-  let next = i
-  while (next < portion.count && bytes < YIELD_BYTES && next - i < YIELD_BATCHES) {
-    const { store } = portion
-    if (!writer.hasRoom(store.index.length(next))) return next
-    const batch = walBatch(store, next++, input)
-    writer.add(batch, 0, batch.length)
-    bytes += batch.length
-  }
-  return next
-}
-
-const flushLater = (writer: SegmentsWriter): Effect.Effect<void, DiskError | StorageError> =>
-  Effect.flatMap(
-    attempt(() => writer.takeGathered()),
-    (write) =>
-      write === undefined
-        ? Effect.void
-        : Effect.callback<void, DiskError>((resume) =>
-            write((error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
-          )
-  ).pipe(Effect.uninterruptible)
-
-const voided = (writer: SegmentsWriter) =>
-  Effect.as(
-    attempt(() => writer.discard()),
-    false
-  )
-
-const confirm = (parts: Parts, { portion, writer }: Written): void => {
-  const { store, count } = portion
-  writer.confirm()
-  store.index.dropFirst(count)
-  store.rolls?.settledTo(store.segments.endOffset)
-  if (store.identity.settings().compacts) parts.context.uncleaned.add(store)
-  parts.stats.settledBytes += writer.bytes
-}
 
 /** Repeats small leftovers at the head of the WAL. What finds no room there goes to files after all. */
 const carryPortions = Effect.fnUntraced(function* (parts: Parts, sequence: number, portions: ReadonlyArray<Portion>) {

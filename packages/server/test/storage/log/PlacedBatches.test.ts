@@ -12,7 +12,7 @@ const OPTIONS = { placedBytesMin: 10_000 }
 
 /** The same disk, and what is written to files of each kind. */
 const counting = (disk: Disk["Service"]) => {
-  const bytes = { wal: 0, log: 0 }
+  const bytes = { wal: 0, log: 0, read: 0 }
   const counted: Disk["Service"] = {
     ...disk,
     open: (path, mode) => {
@@ -20,6 +20,10 @@ const counting = (disk: Disk["Service"]) => {
       const kind = path.endsWith(".log") ? "log" : "wal"
       return {
         ...file,
+        read: (into, at, length, position) => {
+          bytes.read += length
+          return file.read(into, at, length, position)
+        },
         write: (from, at, length, position) => {
           bytes[kind] += length
           file.write(from, at, length, position)
@@ -55,6 +59,53 @@ describe("a large batch", () => {
         expect(bytes.wal - before.wal).toBeLessThan(20 * 1_000)
         const read = yield* readAll(store, 0, model.end, 50_000)
         expect(Buffer.compare(read, model.from(0))).toBe(0)
+        yield* world.close
+      })
+    ))
+
+  it("behind more small ones than it can take along has them settled, so that later ones are written once", () =>
+    run(
+      Effect.gen(function* () {
+        const disk = new DiskFaulty(1)
+        const world = yield* start(disk.service, OPTIONS)
+        world.settler.begin()
+        const store = openStream(world, 1)
+        const model = new ModelLog()
+        for (let i = 0; i < 260; i++)
+          model.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 10 })))
+        for (let i = 0; i < 2; i++) {
+          model.add(yield* appendWaiting(world, store, makeBatch(LARGE)))
+          yield* world.wal.flushed
+          yield* world.settler.idle
+        }
+        expect(world.stores.context.placedBytes).toBe(makeBatch(LARGE).length)
+        const next = disk.crash(1)
+        yield* world.close
+        const again = yield* start(next.service, OPTIONS)
+        const read = yield* readAll(openStream(again, 1), 0, model.end, 50_000)
+        expect(Buffer.compare(read, model.from(0))).toBe(0)
+        yield* again.close
+      })
+    ))
+
+  it("is not read by who wants the one behind it", () =>
+    run(
+      Effect.gen(function* () {
+        const { disk, bytes } = counting(new DiskFaulty(1).service)
+        const world = yield* start(disk, OPTIONS)
+        const store = openStream(world, 1)
+        const batches: Array<Uint8Array> = []
+        for (let i = 0; i < 6; i++) {
+          batches.push(yield* appendWaiting(world, store, makeBatch({ records: 2, bytes: 40_000 })))
+          yield* world.wal.flushed
+        }
+        // Backwards: no read begins where the last one ended.
+        for (let i = 5; i >= 0; i--) {
+          bytes.read = 0
+          const { slices } = store.read(2 * i, 12, 41_000, true)
+          expect(Buffer.compare(Buffer.concat(slices), batches[i]!)).toBe(0)
+          expect(bytes.read).toBeLessThan(60_000)
+        }
         yield* world.close
       })
     ))
