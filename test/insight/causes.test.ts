@@ -10,6 +10,8 @@ import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest"
 import type { AdminApi, Trace } from "../../packages/cli/src/admin/AdminApi.ts"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
+import { Peer } from "../badinput/Peer.ts"
+import * as Requests from "../badinput/Requests.ts"
 import { whole } from "../durability/cluster/Cluster.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"
 import type { BrokerProcess } from "../support/BrokerProcess.ts"
@@ -91,10 +93,14 @@ it("a follower's disk", async () => {
 })
 
 it("the leader's event loop", async () => {
+  // A connection that stands: a client that had to ask something first would send its records after the stall.
+  using peer = await Peer.connect(nodes.processes[leader]!.port)
+  const send = (value: string) => Requests.produce(peer, { name: TOPIC, topicId }, Requests.batchOf([value]))
+  await send("connected")
   const started = Date.now()
   // The order is taken first and carried out next: what is sent from then on arrives while nobody reads. Others do not take over yet.
   await hold(leader, { blockMs: 600 })
-  await produce("stalled")
+  await send("stalled")
   const trace = await slowest("Produce", started)
   expect(trace.cause, JSON.stringify(trace, null, 1)).toMatch(
     new RegExp(`on node ${leader + 1}, .*The event loop stood still`)

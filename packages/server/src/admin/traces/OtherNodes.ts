@@ -11,14 +11,17 @@ import { NodeConfig } from "../../config/NodeConfig.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { ADMIN_LISTENER } from "../../network/AdminPort.ts"
 
-const PATIENCE_MS = 1_000
+/** The first question makes both nodes load what answers it. */
+const PATIENCE_MS = 2_000
 
 export type NodeClient = RpcClient.RpcClient<RpcGroup.Rpcs<typeof AdminRpcs>, RpcClientError.RpcClientError>
 
 /** Fails, for whatever reason, when the node has nothing to say. */
 export type AskNode = <A, E>(
   node: number,
-  call: (client: NodeClient) => Effect.Effect<A, E>
+  call: (client: NodeClient) => Effect.Effect<A, E>,
+  /** 2 where that node asks others in turn: its answer must not be given up while it waits for one that is away. */
+  hops?: number
 ) => Effect.Effect<A | undefined>
 
 export const makeAskNode = Effect.gen(function* () {
@@ -36,7 +39,7 @@ export const makeAskNode = Effect.gen(function* () {
         }).pipe(Layer.provide([FetchHttpClient.layer, RpcSerialization.layerNdjson]))
       )
     )
-  const ask: AskNode = (node, call) => {
+  const ask: AskNode = (node, call, hops = 1) => {
     const endpoint = image()
       .brokers.get(node)
       ?.endpoints.find(({ listener }) => listener === ADMIN_LISTENER)
@@ -45,7 +48,7 @@ export const makeAskNode = Effect.gen(function* () {
     return connect(`http://${host}:${endpoint.port}/rpc`).pipe(
       Effect.flatMap(call),
       Effect.scoped,
-      Effect.timeout(PATIENCE_MS),
+      Effect.timeout(hops * PATIENCE_MS),
       Effect.catchCause((cause) =>
         Effect.as(Effect.logDebug(`Node ${node} did not tell its part of a trace`, cause), undefined)
       )

@@ -147,7 +147,7 @@ const ofOthers = ({ ask, others }: Sources, asked: TracesAsked): Effect.Effect<R
       others(),
       (node) =>
         Effect.map(
-          ask(node, (client) => client.Traces(asked)),
+          ask(node, (client) => client.Traces(asked), 2),
           (found) => (found ?? []).filter((trace) => trace.node === node)
         ),
       { concurrency: "unbounded" }
