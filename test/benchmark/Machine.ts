@@ -5,6 +5,7 @@ import { execFileSync } from "node:child_process"
 import { existsSync, readFileSync } from "node:fs"
 import * as os from "node:os"
 import { join } from "node:path"
+import { setTimeout as pause } from "node:timers/promises"
 
 const REPOSITORY = join(import.meta.dirname, "../..")
 const SHARED = join(REPOSITORY, "../shared")
@@ -110,6 +111,22 @@ export function processorMs(pid: number): number | undefined {
   } catch {
     // No procfs, or the process is gone.
     return undefined
+  }
+}
+
+const LOOK_MS = 400
+const LOOKS_MAX = 20
+/** Of one core. */
+const QUIET_SHARE = 0.25
+
+/** Until nobody is left with the work of his last turn, and the kernel has written what he gave it: the next one would pay for both. */
+export async function quiet(all: ReadonlyArray<{ readonly processorMs: () => number | undefined }>): Promise<void> {
+  const usedMs = () => all.reduce((sum, one) => sum + (one.processorMs() ?? 0), 0)
+  for (let look = 0; look < LOOKS_MAX; look++) {
+    execFileSync("sync")
+    const before = usedMs()
+    await pause(LOOK_MS)
+    if (usedMs() - before <= QUIET_SHARE * LOOK_MS) return
   }
 }
 

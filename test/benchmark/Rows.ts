@@ -42,11 +42,13 @@ const produce = (
   partitions: ProduceRow["partitions"] = 64
 ): ProduceRow => ({ kind: "produce", title, connections, inFlight, recordBytes, records, partitions })
 
+export const SMALL_RECORDS = produce("produce 64 x 1, 100 B", 64, 1, 100, 1)
+
 /** The one-node rows of design §12, then the flatness over partitions. */
 export const ROWS: ReadonlyArray<Row> = [
   produce("produce 1 x 1, 100 B", 1, 1, 100, 1),
   produce("produce 16 x 1, 100 B", 16, 1, 100, 1),
-  produce("produce 64 x 1, 100 B", 64, 1, 100, 1),
+  SMALL_RECORDS,
   produce("produce 256 x 1, 100 B", 256, 1, 100, 1),
   produce("produce 64 x 5, 100 x 100 B", 64, 5, 100, 100),
   produce("produce 64 x 5, 16 x 1 KiB", 64, 5, 1_024, 16),
@@ -122,9 +124,18 @@ export function measure(row: Row, with_: Run): Promise<Figures> {
   }
 }
 
-/** Fills the fetch topic with 64 KiB batches, so that each partition holds some tens of MB. */
-export const fillFetchTopic = (generators: Generators, port: number, seconds: number): Promise<Figures> =>
-  figures(generators.produce, [port, 16, 1, 1_000, 64, seconds, 0, FETCH_PARTITIONS, -1, TOPICS.fetch], 120_000)
+const FILL_MB = 2_000
+const FILL_STEP_SECONDS = 0.2
+
+/** With 64 KiB batches, and as many for each broker: a reader waits 100 ms at the end of its partition before it begins anew. */
+export async function fillFetchTopic(generators: Generators, port: number): Promise<void> {
+  const args = [port, 16, 1, 1_000, 64, FILL_STEP_SECONDS, 0, FETCH_PARTITIONS, -1, TOPICS.fetch]
+  for (let filled = 0; filled < FILL_MB; ) {
+    const { MBps = 0, errors } = await figures(generators.produce, args, 60_000)
+    if (errors !== 0) throw new Error(`The broker on port ${port} refuses the records that are to be fetched.`)
+    filled += MBps * FILL_STEP_SECONDS
+  }
+}
 
 /** What a row is compared by: the larger the better, except for latencies. */
 export function headline(row: Row): { readonly name: string; readonly unit: string; readonly lowerIsBetter: boolean } {

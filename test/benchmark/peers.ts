@@ -17,8 +17,18 @@ import { join } from "node:path"
 import { parseArgs } from "node:util"
 import * as Candidates from "./Candidates.ts"
 import * as Clusters from "./Clusters.ts"
-import { compileGenerators, examine, type Generators, type Machine, PATHS } from "./Machine.ts"
-import { CLUSTER_ROWS, type Figures, fillFetchTopic, headline, measure, median, ROWS, type Row } from "./Rows.ts"
+import { compileGenerators, examine, type Generators, type Machine, PATHS, quiet } from "./Machine.ts"
+import {
+  CLUSTER_ROWS,
+  type Figures,
+  fillFetchTopic,
+  headline,
+  measure,
+  median,
+  ROWS,
+  type Row,
+  SMALL_RECORDS
+} from "./Rows.ts"
 
 interface Options {
   readonly rounds: number
@@ -40,8 +50,9 @@ interface RowResult {
 }
 
 const KINDS = ["produce", "fetch", "e2e", "start"]
-const WARM_UP_SECONDS = 1.5
-const FILL_SECONDS = 3
+const WARM_UP_SECONDS = 1
+/** Of the smallest produce, before anything is measured: a JVM compiles for so long. */
+const COMPILING_SECONDS = 20
 const STARTS = 15
 
 function readOptions(): Options {
@@ -109,6 +120,7 @@ async function runRow(
   for (let round = 0; round < options.rounds; round++) {
     for (const { name, port, topic, processorMs } of contestants) {
       const { seconds } = options
+      await quiet(contestants)
       const before = processorMs() ?? Number.NaN
       const figures = await measure(row, { generators, port, seconds, warmUpSeconds: WARM_UP_SECONDS, topic })
       const usedMs = (processorMs() ?? Number.NaN) - before
@@ -163,12 +175,16 @@ async function runLoadRows(
   const rows = options.clustered ? CLUSTER_ROWS : ROWS
   const wanted = rows.filter((row) => options.only.has(row.kind) && row.title.includes(options.match))
   const brokers = candidates.filter((candidate) => !candidate.name.startsWith("floor"))
-  if (wanted.some((row) => row.kind === "fetch")) {
-    for (const broker of brokers) await fillFetchTopic(generators, broker.port, FILL_SECONDS)
+  for (const { port } of wanted.length > 0 ? brokers : []) {
+    await measure(SMALL_RECORDS, { generators, port, seconds: COMPILING_SECONDS, warmUpSeconds: 0 })
   }
   const results: Array<RowResult> = []
-  for (const row of wanted)
+  for (const row of wanted) {
+    if (row === wanted.find(({ kind }) => kind === "fetch")) {
+      for (const broker of brokers) await fillFetchTopic(generators, broker.port)
+    }
     results.push(await runRow(row, contestantsOf(row, candidates, options), generators, options))
+  }
   return results
 }
 
