@@ -29,7 +29,9 @@ const path = (name: string) => join(directory, `${name}.pem`)
 const sign = async (days: number, prefix: string) => {
   const wanted = [
     { file: "broker.pem", subject: "CN=localhost", names: NAMES },
-    { file: "alice.pem", subject: "C=DE, O=Shop, CN=Alice", names: [] }
+    { file: "alice.pem", subject: "C=DE, O=Shop, CN=Alice", names: [] },
+    { file: "carol.pem", subject: "CN=carol, E=c@x.org", names: [] },
+    { file: "nameless.pem", subject: "", names: ["nameless"] }
   ]
   for (const [file, text] of await signedCertificates(wanted, days)) {
     const name = prefix + file.replace(".pem", "")
@@ -51,7 +53,7 @@ beforeAll(async () => {
       "ssl.client.auth": "requested",
       "ssl.principal.mapping.rules": "RULE:^CN=(.*?),O=Shop.*$/$1/L,DEFAULT",
       "authorizer.class.name": "standard",
-      "super.users": "User:alice;User:bob"
+      "super.users": "User:alice;User:bob;User:1.2.840.113549.1.9.1=#16076340782e6f7267,CN=carol"
     }
   })
 })
@@ -91,6 +93,11 @@ describe("who a client is", () => {
   it("is said by its certificate and the rules for names", async () => {
     expect(await kafkajs(at("SSL"), { ...trusting, ...certificateOf("alice") })).toBe(true)
     await expect(kafkajs(at("SSL"), trusting)).rejects.toThrow("Topic creation errors")
+  })
+
+  it("is its subject as Kafka writes it, where no rule makes another name", async () => {
+    expect(await kafkajs(at("SSL"), { ...trusting, ...certificateOf("carol") })).toBe(true)
+    await expect(kafkajs(at("SSL"), { ...trusting, ...certificateOf("nameless") })).rejects.toThrow("Topic creation")
   })
 
   it("is said by its login, whatever it shows", async () => {

@@ -52,6 +52,3 @@ const ruleOf = (pattern: string, name: string, letters: string): SubjectMapping 
     return letters === "L" ? made.toLowerCase() : letters === "U" ? made.toUpperCase() : made
   }
 }
-
-/** Of a certificate, whose parts stand one a line with the most general first, as Kafka writes it: the most special first. */
-export const subjectText = (lines: string): string => lines.split("\n").reverse().join(",")

@@ -1,8 +1,8 @@
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
-import { subjectMapping, subjectText } from "../../src/security/SubjectMapping.ts"
+import { subjectMapping } from "../../src/security/SubjectMapping.ts"
 
-const SUBJECT = subjectText("C=DE\nO=Shop\nOU=Web\nCN=Alice Smith")
+const SUBJECT = "CN=Alice Smith,OU=Web,O=Shop,C=DE"
 
 const named = (rules: string, subject = SUBJECT) => Result.map(subjectMapping(rules), (mapping) => mapping(subject))
 

@@ -9,6 +9,7 @@
 import type * as net from "node:net"
 import type { SecureContextOptions, TLSSocket } from "node:tls"
 import { keysFromPkcs12 } from "@chronik-effect/core/config/KeyStores.ts"
+import { subjectOf } from "@chronik-effect/core/security/Subject.ts"
 import { Data } from "effect"
 import { type FeedEvents, feed, type NetSocket } from "./Net.ts"
 import { runtime } from "./Runtime.ts"
@@ -45,7 +46,7 @@ export class CertificateRefused extends Data.TaggedError("CertificateRefused")<{
 
 /** Who is at the other end of a connection, as far as TLS knows. */
 export interface TlsPeer {
-  /** The subject of its certificate, one part a line in the certificate's order (`CN=alice`); undefined: it has shown none. */
+  /** The subject of its certificate as Kafka writes it (`CN=alice,O=Shop`); undefined: it has shown none. */
   readonly subject: string | undefined
 }
 
@@ -59,6 +60,7 @@ export interface TlsServer {
 }
 
 const LOOK_MICROS = 1_000_000
+const QUIET_MICROS = 1_000_000
 
 type Outcome = (socket: TLSSocket | undefined, reason: string) => void
 
@@ -93,16 +95,15 @@ export const makeTlsServer = ({ read, clients, warn }: TlsSettings): TlsServer =
   /** By the address of the other end: Node does not say which socket a secured one was. */
   const pending = new Map<string, Outcome>()
   const addressOf = (socket: net.Socket) => `${socket.remoteAddress} ${socket.remotePort}`
-  const settle = (socket: TLSSocket, reason: string) => {
+  const settle = (socket: TLSSocket, refusal: string | undefined) => {
     const outcome = pending.get(addressOf(socket))
     pending.delete(addressOf(socket))
     if (outcome === undefined) socket.destroy()
-    else outcome(reason === "" ? socket : undefined, reason)
+    else outcome(refusal === undefined ? socket : undefined, refusal ?? "")
   }
-  server.on("secureConnection", (socket) =>
-    settle(socket, isWrong(socket, clients) ? `its certificate is not taken: ${socket.authorizationError}` : "")
-  )
+  server.on("secureConnection", (socket) => settle(socket, isWrong(socket, clients) ? notTaken(socket) : undefined))
   server.on("tlsClientError", (error, socket) => settle(socket, sentenceOf(error)))
+  server.on("tlsClientError", tellingRefusals(warn))
   const handshake = (socket: net.Socket, outcome: Outcome) => {
     lookAgain()
     const address = addressOf(socket)
@@ -120,6 +121,21 @@ export const makeTlsServer = ({ read, clients, warn }: TlsSettings): TlsServer =
       handshake(socket, (done) => {
         if (done !== undefined) secured(done)
       })
+  }
+}
+
+const notTaken = (socket: TLSSocket): string => `its certificate is not taken: ${socket.authorizationError}`
+
+/**
+ * Where certificates are required Node itself closes the connection of a wrong one, without a word to the client, and only the socket
+ * beneath still knows the address. One is told a second.
+ */
+const tellingRefusals = (warn: TlsSettings["warn"]) => {
+  let quietUntilMicros = 0
+  return (_error: Error, socket: TLSSocket & { readonly _parent?: net.Socket }): void => {
+    if (!socket.authorizationError || runtime.micros() < quietUntilMicros) return
+    quietUntilMicros = runtime.micros() + QUIET_MICROS
+    warn(`A connection from ${socket._parent?.remoteAddress ?? "somewhere"} was closed: ${notTaken(socket)}.`)
   }
 }
 
@@ -204,17 +220,19 @@ class SecuredSocket implements NetSocket {
     }
     raw.on("error", () => {})
     raw.on("close", ended)
+    const refuse = (reason: string) => {
+      events.onInsecure?.(reason)
+      raw.destroy()
+    }
     this.#handshake(raw, (socket, reason) => {
-      if (socket === undefined) {
-        events.onInsecure?.(reason)
-        raw.destroy()
-        return
-      }
+      if (socket === undefined) return refuse(reason)
+      const shown = socket.authorized ? socket.getPeerX509Certificate() : undefined
+      const subject = shown && subjectOf(shown.raw)
+      if (shown !== undefined && subject === undefined) return refuse("the subject of its certificate is not in DER")
       this.#socket = socket
       socket.on("error", () => {})
       socket.on("end", events.onEnd)
       socket.on("close", events.onClose)
-      const subject = socket.authorized ? socket.getPeerX509Certificate()?.subject : undefined
       events.onSecured?.({ subject })
       if (!socket.destroyed) feed(socket, events)
       if (this.#isPaused) socket.pause()

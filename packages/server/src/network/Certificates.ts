@@ -2,7 +2,7 @@
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { authoritiesFrom, keysFromJava, type StoreFormat, storeFormat } from "@chronik-effect/core/config/KeyStores.ts"
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
-import { type SubjectMapping, subjectMapping, subjectText } from "@chronik-effect/core/security/SubjectMapping.ts"
+import { type SubjectMapping, subjectMapping } from "@chronik-effect/core/security/SubjectMapping.ts"
 import { Effect, Result } from "effect"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { bytesOfFile } from "../io/FileText.ts"
@@ -125,6 +125,7 @@ const principalOf =
   (mapping: SubjectMapping) =>
   (subject: string | undefined): Principal | undefined => {
     if (subject === undefined) return anonymous
-    const name = mapping(subjectText(subject))
-    return name === undefined || name === "" ? undefined : userPrincipal(name)
+    const name = mapping(subject)
+    // An empty subject is an empty name, as in Kafka; a rule that leaves nothing of a subject is a mistake.
+    return name === undefined || (name === "" && subject !== "") ? undefined : userPrincipal(name)
   }

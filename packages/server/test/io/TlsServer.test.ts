@@ -1,3 +1,6 @@
+import { once } from "node:events"
+import { type AddressInfo, createServer } from "node:net"
+import { connect } from "node:tls"
 import { expect, it, vi } from "vitest"
 import { signedCertificates } from "../../../cli/src/commands/Cert.ts"
 import { makeTlsServer } from "../../src/io/TlsServer.ts"
@@ -34,4 +37,24 @@ it("goes on with the former certificate while the new one cannot be used, and sa
   expect(server.settings()).toBe(good)
   read = () => ({ ...good, key: `${good.key}\n` })
   await looks(() => expect(server.settings()).not.toBe(good))
+})
+
+it("says why it has refused a certificate where one is required", async () => {
+  const wanted = [{ file: "node", subject: "CN=node", names: ["127.0.0.1"] }]
+  const [fresh, old] = [await signedCertificates(wanted, 1), await signedCertificates(wanted, -0.01)]
+  const warnings: Array<string> = []
+  const { wrap } = makeTlsServer({
+    read: () => ({ cert: fresh.get("node"), key: fresh.get("node"), ca: old.get("ca.pem") }),
+    clients: "required",
+    warn: (sentence) => warnings.push(sentence)
+  })
+  await using server = createServer((socket) => wrap(socket, () => warnings.push("let in")))
+  await once(server.listen(0, "127.0.0.1"), "listening")
+  const shown = { cert: old.get("node"), key: old.get("node"), ca: fresh.get("ca.pem") }
+  connect((server.address() as AddressInfo).port, "127.0.0.1", shown)
+    .on("error", () => {})
+    .resume()
+  await expect
+    .poll(() => warnings, { timeout: 5_000 })
+    .toEqual(["A connection from 127.0.0.1 was closed: its certificate is not taken: CERT_HAS_EXPIRED."])
 })
