@@ -285,6 +285,19 @@ export const SETTINGS: ReadonlyArray<Setting> = [
     }
   },
   {
+    name: "otlp-sample",
+    value: "SHARE",
+    doc: "Share of all requests that the collector gets beside the slow and the failed, such as 0.01",
+    fallback: "0",
+    show: ({ otlpSample }) => String(otlpSample ?? 0),
+    read: (text, where, draft) => {
+      const share = Number(text)
+      if (!(share >= 0 && share <= 1))
+        throw usage(`${where} is "${text}", but it is a share from 0 to 1, such as 0.01.`)
+      draft.otlpSample = share
+    }
+  },
+  {
     name: "default-partitions",
     value: "N",
     doc: "Partitions of a topic created without a count",

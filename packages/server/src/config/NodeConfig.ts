@@ -90,6 +90,8 @@ interface NodeSettings {
   readonly dev?: DevCluster | undefined
   /** A collector of OpenTelemetry that takes metrics and traces over HTTP; absent: none are sent. */
   readonly otlpUrl?: string | undefined
+  /** The share of all requests that it gets as traces, from 0 (absent) to 1. */
+  readonly otlpSample?: number | undefined
   readonly durability: Durability
   readonly logFormat: LogFormat
   readonly logLevel: LogLevel

@@ -1,11 +1,12 @@
 /**
  * Sends metrics and traces to a collector of OpenTelemetry, where one is configured.
  *
- * Every `PERIOD_MS` all metrics leave, and of the requests since the last time those that carry a `traceparent`, and the slowest, the
+ * Every `PERIOD_MS` all metrics leave, and of the requests since the last time those that carry a `traceparent`, a sampled share, and the slowest, the
  * failed and the newest, so many of each at most: what it sends does not grow with the load. Batches, retries and the last delivery at the end are the exporter's of
  * Effect; while no collector listens, what would have been sent is dropped.
  */
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Duration, Effect, Layer, References } from "effect"
 import { FetchHttpClient, HttpClient } from "effect/http"
 import { OtlpExporter, OtlpResource, OtlpSerialization } from "effect/observability"
@@ -21,6 +22,7 @@ import { traceHandlers, traceMaker } from "../traces/TraceHandlers.ts"
 import { carriedBy } from "./Carried.ts"
 import { type OtlpMetric, otlpMetricOf } from "./OtlpMetrics.ts"
 import { nanosOf, type OtlpSpan, otlpSpansOf } from "./OtlpTraces.ts"
+import { sampleOf } from "./Sample.ts"
 
 const PERIOD_MS = 5_000
 const TRACES_MAX = 50
@@ -111,6 +113,11 @@ const report = Effect.fnUntraced(function* (url: string) {
   const startTimeUnixNano = nanosOf((yield* AdminPort).startedAtMs)
   const clock = yield* Effect.clockWith(Effect.succeed)
   let sentUntilMs = clock.currentTimeMillisUnsafe()
+  const { otlpSample = 0 } = yield* NodeConfig
+  const sample = yield* Effect.acquireRelease(
+    Effect.sync(() => sampleOf(recorder, otlpSample, new Prng(sentUntilMs))),
+    ({ stop }) => Effect.sync(stop)
+  )
   while (true) {
     yield* Effect.sleep(Duration.millis(PERIOD_MS))
     const nowMs = clock.currentTimeMillisUnsafe()
@@ -120,6 +127,7 @@ const report = Effect.fnUntraced(function* (url: string) {
         fresh.set(trace.id, trace)
     }
     const followed = carried.take()
+    for (const trace of yield* tracesOf(sample.take())) fresh.set(trace.id, trace)
     const traces = yield* tracesOf(followed.map(({ recorded }) => recorded))
     traces.forEach((trace, i) => void fresh.set(trace.id, { ...trace, traceparent: followed[i]!.traceparent }))
     sentUntilMs = nowMs
