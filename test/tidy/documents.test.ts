@@ -33,7 +33,7 @@ describe("documents", () => {
 
   it.each([
     ["docs/using.md", 2],
-    ["docs/admin.md", 8]
+    ["docs/admin.md", 10]
   ])("%s shows %i files as they are", (document, files) => {
     const text = readFileSync(resolve(root, document), "utf8")
     const shown = [...text.matchAll(/^`(test\/[^`]+)`:\n\n```\w+\n([\s\S]*?)^```$/gm)]

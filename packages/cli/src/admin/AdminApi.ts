@@ -152,6 +152,76 @@ export interface Refused {
   readonly reason: string
 }
 
+export interface Spreading {
+  /** How many partitions are to get other replicas; `cluster` shows what still moves. */
+  readonly moves: number
+  readonly refused: ReadonlyArray<Refused>
+}
+
+export interface Quorum {
+  /** The controller. -1: nobody, for now. */
+  readonly leader: number
+  readonly voters: ReadonlyArray<number>
+  readonly observers: ReadonlyArray<number>
+}
+
+export interface TransactionSummary {
+  readonly transactionalId: string
+  /** Kafka's name: `Empty`, `Ongoing`, `CompleteCommit`, … */
+  readonly state: string
+  readonly producerId: number
+}
+
+export interface Transaction extends TransactionSummary {
+  readonly producerEpoch: number
+  /** Null: it has begun none. */
+  readonly startedAtMs: number | null
+  readonly timeoutMs: number
+  readonly topics: ReadonlyArray<{ readonly topic: string; readonly partitions: ReadonlyArray<number> }>
+}
+
+/** Where a transaction begins in a partition. */
+export interface TransactionPlace {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+}
+
+export interface AclAsked {
+  /** `User:alice`; `User:*` is everybody. */
+  readonly principal: string
+  readonly operation:
+    | "all"
+    | "read"
+    | "write"
+    | "create"
+    | "delete"
+    | "alter"
+    | "describe"
+    | "cluster-action"
+    | "describe-configs"
+    | "alter-configs"
+    | "idempotent-write"
+    | "create-tokens"
+    | "describe-tokens"
+    | "two-phase-commit"
+  readonly resourceType: "topic" | "group" | "cluster" | "transactional-id" | "delegation-token" | "user"
+  /** `*` is every one; the cluster is called `kafka-cluster`. */
+  readonly resourceName: string
+  /** Default `allow`. */
+  readonly permission?: Acl["permission"] | undefined
+  /** Default `literal`. */
+  readonly patternType?: Acl["patternType"] | undefined
+  /** Default `*`. */
+  readonly host?: string | undefined
+}
+
+export interface Acl extends AclAsked {
+  readonly permission: "allow" | "deny"
+  readonly patternType: "literal" | "prefixed"
+  readonly host: string
+}
+
 export interface RecordHeader {
   readonly name: string
   readonly value: string | null
@@ -384,6 +454,40 @@ export interface AdminApi {
 
   /** For one that will not come back. Refused while it lives or has replicas. */
   readonly forgetNode: (asked: { readonly node: number }) => Promise<void>
+  /** Who votes on the metadata, and who leads it. */
+  readonly quorum: () => Promise<Quorum>
+  /** Takes the node in when it is there. An observer never votes. */
+  readonly addNode: (asked: { readonly node: number; readonly observer?: boolean | undefined }) => Promise<void>
+  /** Begins to move what it has to the others; then it leaves. Refused where they are too few, unless `fewerReplicas`. */
+  readonly removeNode: (asked: { readonly node: number; readonly fewerReplicas?: boolean | undefined }) => Promise<void>
+  /** Asks a voter to become the controller; `quorum` shows whether it has. */
+  readonly transferLeadership: (asked: { readonly node: number }) => Promise<void>
+  /** Gives each node its share of the replicas. */
+  readonly spreadReplicas: () => Promise<Spreading>
+  readonly setReplicationFactor: (asked: {
+    readonly topic: string
+    readonly replicationFactor: number
+  }) => Promise<Spreading>
+
+  readonly transactions: (
+    asked?: Page
+  ) => Promise<{ readonly transactions: ReadonlyArray<TransactionSummary>; readonly leftOut: number }>
+  readonly transaction: (asked: { readonly transactionalId: string }) => Promise<Transaction>
+  /** Open in a partition of which their coordinator knows nothing, and silent for `olderThanMs` (15 minutes). */
+  readonly hangingTransactions: (asked?: {
+    readonly olderThanMs?: number | undefined
+  }) => Promise<ReadonlyArray<TransactionPlace & { readonly producerId: number }>>
+  /** Ends one that hangs. Refused for one that its coordinator will end. */
+  readonly abortTransaction: (asked: TransactionPlace) => Promise<void>
+
+  readonly users: () => Promise<ReadonlyArray<{ readonly user: string; readonly mechanisms: ReadonlyArray<string> }>>
+  /** Adds the user, or gives one that is there another password. It travels as it is: between machines use `https://`. */
+  readonly setPassword: (asked: { readonly user: string; readonly password: string }) => Promise<void>
+  readonly deleteUser: (asked: { readonly user: string }) => Promise<void>
+  readonly acls: (asked?: { readonly principal?: string | undefined }) => Promise<ReadonlyArray<Acl>>
+  readonly createAcls: (asked: { readonly acls: ReadonlyArray<AclAsked> }) => Promise<void>
+  /** Exactly these: none is a filter. Answers those that were there. */
+  readonly deleteAcls: (asked: { readonly acls: ReadonlyArray<AclAsked> }) => Promise<ReadonlyArray<Acl>>
 
   readonly records: (asked: RecordsAsked) => AsyncIterable<RecordView>
   readonly produce: (asked: {

@@ -8,15 +8,17 @@ import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.
 import {
   type Acl,
   type AclFilter,
+  aclInWords,
   CLUSTER_NAME,
   codeOf,
-  nameOf,
+  EVERY_ACL,
   Operation,
   operationsOf,
   PatternType,
   Permission,
   ResourceType,
-  WILDCARD
+  WILDCARD,
+  wordOf
 } from "@chronik-effect/core/security/Acl.ts"
 import { Authorizer, type Rule } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText, USER } from "@chronik-effect/core/security/Principal.ts"
@@ -86,15 +88,12 @@ function checkFits(operations: ReadonlyArray<Operation>, resources: ReadonlyArra
   for (const { resourceType } of resources) {
     const possible = operationsOf(resourceType)
     if (operations.some((operation) => operation === Operation.ALL || possible.includes(operation))) continue
-    const wanted = operations.map((operation) => word(Operation, operation)).join(", ")
+    const wanted = operations.map((operation) => wordOf(Operation, operation)).join(", ")
     throw usage(
-      `A ${word(ResourceType, resourceType)} knows no ${wanted}. It knows: ${possible.map((one) => word(Operation, one)).join(", ")}.`
+      `A ${wordOf(ResourceType, resourceType)} knows no ${wanted}. It knows: ${possible.map((one) => wordOf(Operation, one)).join(", ")}.`
     )
   }
 }
-
-const word = (codes: Readonly<Record<string, number>>, code: number): string =>
-  nameOf(codes, code).toLowerCase().replaceAll("_", "-")
 
 function aclsOf(parsed: Parsed): ReadonlyArray<Acl> {
   const [who = "", what = ""] = parsed.arguments
@@ -120,20 +119,10 @@ export async function add(parsed: Parsed): Promise<number> {
   return 0
 }
 
-const EVERY: AclFilter = {
-  resourceType: ResourceType.ANY,
-  resourceName: null,
-  patternType: PatternType.ANY,
-  principal: null,
-  host: null,
-  operation: Operation.ANY,
-  permission: Permission.ANY
-}
-
 function filtersOf(parsed: Parsed): ReadonlyArray<AclFilter> {
   const [who, what] = parsed.arguments
   const host = parsed.flags.get("host")?.[0] ?? null
-  const filter: AclFilter = { ...EVERY, principal: who === undefined ? null : principalOf(who), host }
+  const filter: AclFilter = { ...EVERY_ACL, principal: who === undefined ? null : principalOf(who), host }
   const operations = what === undefined ? [Operation.ANY] : operationsOfText(what)
   const resources = resourcesOf(parsed)
   return operations.flatMap((operation) =>
@@ -171,7 +160,7 @@ export async function test(parsed: Parsed): Promise<number> {
   const { settings, acls } = await withClient(parsed, (client) =>
     Effect.all({
       settings: AclAdmin.authorizerSettings(client),
-      acls: AclAdmin.listAcls(client, { ...EVERY, resourceType: resource.resourceType })
+      acls: AclAdmin.listAcls(client, { ...EVERY_ACL, resourceType: resource.resourceType })
     })
   )
   const superUsers = new Set(superUsersOf(settings.superUsers))
@@ -182,12 +171,12 @@ export async function test(parsed: Parsed): Promise<number> {
       JSON.stringify({
         allowed: rule.allowed,
         rule: rule._tag,
-        ...(rule._tag === "Acl" ? { acl: shown(rule.acl) } : {})
+        ...(rule._tag === "Acl" ? { acl: aclInWords(rule.acl) } : {})
       })
     )
   } else {
-    const asked = `${principalText(read.success)} ${rule.allowed ? "may" : "may not"} ${word(Operation, operation)}`
-    print(`${asked} ${word(ResourceType, resource.resourceType)} ${resource.resourceName}: ${reason(rule)}`)
+    const asked = `${principalText(read.success)} ${rule.allowed ? "may" : "may not"} ${wordOf(Operation, operation)}`
+    print(`${asked} ${wordOf(ResourceType, resource.resourceType)} ${resource.resourceName}: ${reason(rule)}`)
   }
   return rule.allowed ? 0 : 1
 }
@@ -205,24 +194,14 @@ const reason = (rule: Rule): string => {
     case "Acl": {
       const { principal, operation, host, resourceName, patternType, permission } = rule.acl
       const where = patternType === PatternType.PREFIXED ? `${resourceName}*` : resourceName
-      return `an ACL ${permission === Permission.DENY ? "denies" : "allows"} ${principal} from ${host} ${word(Operation, operation)} on ${where}.`
+      return `an ACL ${permission === Permission.DENY ? "denies" : "allows"} ${principal} from ${host} ${wordOf(Operation, operation)} on ${where}.`
     }
   }
 }
 
-const shown = (acl: Acl) => ({
-  principal: acl.principal,
-  permission: word(Permission, acl.permission),
-  operation: word(Operation, acl.operation),
-  resourceType: word(ResourceType, acl.resourceType),
-  resourceName: acl.resourceName,
-  patternType: word(PatternType, acl.patternType),
-  host: acl.host
-})
-
 function show(parsed: Parsed, acls: ReadonlyArray<Acl>, none: string): void {
   if (switched(parsed, "json")) {
-    print(JSON.stringify(acls.map(shown)))
+    print(JSON.stringify(acls.map(aclInWords)))
     return
   }
   if (acls.length === 0) {
@@ -230,7 +209,7 @@ function show(parsed: Parsed, acls: ReadonlyArray<Acl>, none: string): void {
     return
   }
   const rows = acls
-    .map(shown)
+    .map(aclInWords)
     .map((acl) => [
       acl.principal,
       acl.permission,

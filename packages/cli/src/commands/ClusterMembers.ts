@@ -4,9 +4,14 @@
  * Each order is a wish that the metadata keeps: when this program ends early, or its broker does, the cluster goes on with it.
  */
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { type ClusterStatus, clusterStatus, spreadReplicas } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
+import { clusterStatus, spreadReplicas } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { describeQuorum, leadMetadata, setStanding } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
+import {
+  describeQuorum,
+  leadMetadata,
+  removalProblem,
+  setStanding
+} from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import type { Parsed } from "../args/Command.ts"
@@ -70,20 +75,13 @@ const shareOut = (client: KafkaClient) =>
     return yield* Effect.fail(new CliFailure(`Not every partition could be moved. ${reason}`, EXIT_FAILED))
   })
 
-/** Topics that would go on with fewer replicas, for want of nodes. */
-const tooFew = ({ nodes, partitions }: ClusterStatus, node: number): ReadonlyArray<string> => {
-  const left = nodes.filter((one) => one.node !== node && one.alive).length
-  const of = partitions.filter(({ replicas }) => replicas.includes(node) && replicas.length > left)
-  return [...new Set(of.map(({ topic }) => topic))]
-}
-
 export async function removeNode(parsed: Parsed): Promise<number> {
   const node = nodeOf(parsed)
   const isGone = await withClient(parsed, (client) =>
     Effect.gen(function* () {
-      const narrow = tooFew(yield* clusterStatus(client), node)
-      if (narrow.length > 0 && !switched(parsed, "fewer-replicas")) {
-        return yield* Effect.fail(new CliFailure(sayNarrow(node, narrow), EXIT_FAILED))
+      const problem = removalProblem(yield* clusterStatus(client), node, "--fewer-replicas")
+      if (problem !== undefined && !switched(parsed, "fewer-replicas")) {
+        return yield* Effect.fail(new CliFailure(problem, EXIT_FAILED))
       }
       yield* setStanding(client, node, "leaving")
       const look = Effect.all([clusterStatus(client), describeQuorum(client)])
@@ -97,13 +95,6 @@ export async function removeNode(parsed: Parsed): Promise<number> {
     `Node ${node} has left the cluster, and its process ends.`,
     `Node ${node} is leaving: what it has still moves to the others. "cluster status" shows how far it is.`
   ])
-}
-
-const NAMED_MAX = 5
-const sayNarrow = (node: number, topics: ReadonlyArray<string>): string => {
-  const named = topics.slice(0, NAMED_MAX).join(", ")
-  const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more topics` : ""
-  return `Without node ${node} there are too few nodes for all replicas of ${named}${more}. Add a node first, or let them go on with a replica less: --fewer-replicas.`
 }
 
 export async function transferLeadership(parsed: Parsed): Promise<number> {

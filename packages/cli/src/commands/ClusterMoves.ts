@@ -2,6 +2,7 @@
  * `cluster rebalance | reassign`: who leads, and where replicas are, of any Kafka-compatible cluster.
  */
 import * as ClusterAdmin from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
+import { factorProblem } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
@@ -75,14 +76,10 @@ async function resize(parsed: Parsed, topic: string, factor: number): Promise<nu
   const { moves, refused } = await withClient(parsed, (client) =>
     Effect.gen(function* () {
       yield* client.topic(topic)
-      const { nodes } = yield* ClusterAdmin.clusterStatus(client)
-      const live = nodes.filter(({ alive }) => alive).length
-      if (factor > live) return yield* Effect.fail(new CliFailure(tooFewNodes(topic, factor, live), EXIT_FAILED))
+      const problem = factorProblem(yield* ClusterAdmin.clusterStatus(client), topic, factor)
+      if (problem !== undefined) return yield* Effect.fail(new CliFailure(problem, EXIT_FAILED))
       return yield* ClusterAdmin.spreadReplicas(client, { topic, factor })
     })
   )
   return tell(parsed, refused, moves.length === 0 ? `${topic} has ${factor} replicas.` : sayMoves(moves.length))
 }
-
-const tooFewNodes = (topic: string, factor: number, live: number): string =>
-  `${topic} cannot have ${factor} replicas: the cluster has ${live} ${live === 1 ? "node" : "nodes"} that live. Add one first.`

@@ -50,22 +50,7 @@ export async function findHanging(parsed: Parsed): Promise<number> {
     1_000_000,
     "a number of minutes"
   )
-  const before = Date.now() - minutes * MINUTE_MS
-  const hanging = await withClient(parsed, (client) =>
-    Effect.gen(function* () {
-      const { topics } = yield* client.metadata(null)
-      const open: Array<TransactionAdmin.OpenTransaction> = []
-      for (const { name, partitions } of topics) {
-        for (const { partitionIndex } of partitions) {
-          open.push(...(yield* TransactionAdmin.openTransactions(client, name!, partitionIndex)))
-        }
-      }
-      return yield* TransactionAdmin.hangingAmong(
-        client,
-        open.filter(({ producer }) => producer.lastTimestamp <= before)
-      )
-    })
-  )
+  const hanging = await withClient(parsed, (client) => TransactionAdmin.findHanging(client, minutes * MINUTE_MS))
   if (switched(parsed, "json")) print(JSON.stringify(hanging))
   else if (hanging.length === 0) print(`No transaction has been hanging for ${minutes} minutes.`)
   else {

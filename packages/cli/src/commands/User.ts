@@ -1,8 +1,6 @@
 /** `user add | passwd | list | remove`, against any Kafka-compatible cluster, or by the data directory of a broker of ours. */
 import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN } from "@chronik-effect/core/security/Credentials.ts"
-import { brokerError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import * as UserAdmin from "@chronik-effect/server/client/kafka/UserAdmin.ts"
-import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { askPassword } from "../args/Prompt.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
@@ -13,13 +11,10 @@ import { print, switched } from "./Flags.ts"
 import { leaveUser } from "./LeaveUser.ts"
 import { withClient } from "./WithClient.ts"
 
-const DEFAULT_ITERATIONS = "8192"
-
 const nameOf = (parsed: Parsed): string => {
   const name = parsed.arguments[0]!
-  if (name.trim() !== name || /[\p{Cc}\p{Cf}]/u.test(name) || name === "") {
-    throw usage(`"${name}" is no name for a user: it has blanks around it, or characters that cannot be seen.`)
-  }
+  const problem = UserAdmin.nameProblem(name)
+  if (problem !== undefined) throw usage(problem)
   return name
 }
 
@@ -34,7 +29,7 @@ async function newPassword(parsed: Parsed, name: string): Promise<string> {
 
 const iterationsOf = (parsed: Parsed): number =>
   readInt(
-    parsed.flags.get("iterations")?.[0] ?? DEFAULT_ITERATIONS,
+    parsed.flags.get("iterations")?.[0] ?? String(UserAdmin.DEFAULT_ITERATIONS),
     "--iterations",
     SCRAM_ITERATIONS_MIN,
     SCRAM_ITERATIONS_MAX,
@@ -80,17 +75,7 @@ export async function list(parsed: Parsed): Promise<number> {
 
 export async function remove(parsed: Parsed): Promise<number> {
   const name = nameOf(parsed)
-  await withClient(parsed, (client) =>
-    Effect.flatMap(UserAdmin.listUsers(client), (users) => {
-      const user = users.find((one) => one.name === name)
-      return user === undefined
-        ? Effect.fail(brokerError(NO_SUCH_USER, `Removing ${name}`, "there is no such user"))
-        : UserAdmin.removeUser(client, user)
-    })
-  )
+  await withClient(parsed, (client) => UserAdmin.removeNamed(client, name))
   print(`${name} is removed.`)
   return 0
 }
-
-/** RESOURCE_NOT_FOUND. */
-const NO_SUCH_USER = 91

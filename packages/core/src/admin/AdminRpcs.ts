@@ -5,7 +5,19 @@
  * (`/api/<Tag>`), for curl and for web pages. Fields are only ever added, so that older clients understand newer nodes.
  */
 import { RpcGroup } from "effect/rpc"
-import { Cluster, ElectPreferred, ForgetNode, Reassign } from "./ClusterRpcs.ts"
+import { Acls, CreateAcls, DeleteAcls, DeleteUser, SetPassword, Users } from "./AccessRpcs.ts"
+import {
+  AddNode,
+  Cluster,
+  ElectPreferred,
+  ForgetNode,
+  Quorum,
+  Reassign,
+  RemoveNode,
+  SetReplicationFactor,
+  SpreadReplicas,
+  TransferLeadership
+} from "./ClusterRpcs.ts"
 import { AlterConfigs, Configs } from "./ConfigRpcs.ts"
 import { DevNodes, DevOrder } from "./DevRpcs.ts"
 import { Events } from "./EventRpcs.ts"
@@ -15,6 +27,7 @@ import { DeleteRecords, Produce, Records } from "./RecordRpcs.ts"
 import { Status } from "./StatusRpcs.ts"
 import { AddPartitions, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
 import { FollowTraces, ReplicaWrites, Traces } from "./TraceRpcs.ts"
+import { AbortTransaction, HangingTransactions, Transaction, Transactions } from "./TransactionRpcs.ts"
 
 /** What looks and changes nothing: a GET may ask for it. */
 export class AdminViews extends RpcGroup.make(
@@ -25,6 +38,12 @@ export class AdminViews extends RpcGroup.make(
   Configs,
   Groups,
   Group,
+  Quorum,
+  Transactions,
+  Transaction,
+  HangingTransactions,
+  Users,
+  Acls,
   Records,
   Traces,
   FollowTraces,
@@ -45,6 +64,16 @@ export class AdminRpcs extends AdminViews.add(
   Reassign,
   ElectPreferred,
   ForgetNode,
+  AddNode,
+  RemoveNode,
+  TransferLeadership,
+  SpreadReplicas,
+  SetReplicationFactor,
+  AbortTransaction,
+  SetPassword,
+  DeleteUser,
+  CreateAcls,
+  DeleteAcls,
   Produce,
   DeleteRecords,
   DevOrder

@@ -69,3 +69,35 @@ export const ElectPreferred = Rpc.make("ElectPreferred", { success: Refused, err
 
 /** For one that will not come back. Refused while it lives or has replicas. */
 export const ForgetNode = Rpc.make("ForgetNode", { payload: { node: Schema.Int }, error: AdminError })
+
+/** Who votes on the metadata, and who leads it (-1: nobody, for now). */
+export const Quorum = Rpc.make("Quorum", {
+  success: Schema.Struct({ leader: Schema.Int, voters: Schema.Array(Schema.Int), observers: Schema.Array(Schema.Int) }),
+  error: AdminError
+})
+
+/** Takes the node in when it is there. An observer never votes. */
+export const AddNode = Rpc.make("AddNode", {
+  payload: { node: Schema.Int, observer: Schema.optional(Schema.Boolean) },
+  error: AdminError
+})
+
+/** What it has moves to the others, then it leaves. Refused where they are too few for that, unless `fewerReplicas`. */
+export const RemoveNode = Rpc.make("RemoveNode", {
+  payload: { node: Schema.Int, fewerReplicas: Schema.optional(Schema.Boolean) },
+  error: AdminError
+})
+
+/** Asks a voter to become the controller. */
+export const TransferLeadership = Rpc.make("TransferLeadership", { payload: { node: Schema.Int }, error: AdminError })
+
+const Spreading = Schema.Struct({ moves: Schema.Int, refused: Refused })
+
+/** Gives each node its share of the replicas. */
+export const SpreadReplicas = Rpc.make("SpreadReplicas", { success: Spreading, error: AdminError })
+
+export const SetReplicationFactor = Rpc.make("SetReplicationFactor", {
+  payload: { topic: Schema.String, replicationFactor: Schema.Int },
+  success: Spreading,
+  error: AdminError
+})

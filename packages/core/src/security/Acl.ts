@@ -87,6 +87,16 @@ export interface AclFilter {
   readonly permission: number
 }
 
+export const EVERY_ACL: AclFilter = {
+  resourceType: ResourceType.ANY,
+  resourceName: null,
+  patternType: PatternType.ANY,
+  principal: null,
+  host: null,
+  operation: Operation.ANY,
+  permission: Permission.ANY
+}
+
 export const matches = (filter: AclFilter, acl: Acl): boolean =>
   (filter.resourceType === ResourceType.ANY || filter.resourceType === acl.resourceType) &&
   matchesPattern(filter, acl) &&
@@ -161,3 +171,17 @@ export const codeOf = <Code extends number>(codes: Readonly<Record<string, Code>
   const found = Object.keys(codes).find((known) => plain(known) === plain(name))
   return found === undefined ? undefined : codes[found]
 }
+
+/** The name of a code as our commands write it: `describe-configs`. */
+export const wordOf = (codes: Readonly<Record<string, number>>, code: number): string =>
+  nameOf(codes, code).toLowerCase().replaceAll("_", "-")
+
+export const aclInWords = (acl: Acl) => ({
+  principal: acl.principal,
+  permission: wordOf(Permission, acl.permission),
+  operation: wordOf(Operation, acl.operation),
+  resourceType: wordOf(ResourceType, acl.resourceType),
+  resourceName: acl.resourceName,
+  patternType: wordOf(PatternType, acl.patternType),
+  host: acl.host
+})

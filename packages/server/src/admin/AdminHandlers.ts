@@ -1,16 +1,19 @@
 /** Who answers which call of the admin contract: one line a subject, each in a file of its own. */
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
+import { accessHandlers } from "./AccessHandlers.ts"
 import { clusterHandlers } from "./ClusterHandlers.ts"
 import { configHandlers } from "./ConfigHandlers.ts"
 import { devHandlers } from "./DevHandlers.ts"
 import { eventHandlers } from "./EventHandlers.ts"
 import { groupHandlers } from "./GroupHandlers.ts"
+import { memberHandlers } from "./MemberHandlers.ts"
 import { nodeHandlers } from "./NodeHandlers.ts"
 import { makeOwnKafka } from "./OwnKafka.ts"
 import { recordHandlers } from "./RecordHandlers.ts"
 import { statusHandlers } from "./StatusHandlers.ts"
 import { topicHandlers } from "./TopicHandlers.ts"
+import { transactionHandlers } from "./TransactionHandlers.ts"
 import { traceHandlers } from "./traces/TraceHandlers.ts"
 
 export const handlers = Effect.gen(function* () {
@@ -21,6 +24,9 @@ export const handlers = Effect.gen(function* () {
     ...(yield* topicHandlers(kafka)),
     ...configHandlers(kafka),
     ...groupHandlers(kafka),
+    ...memberHandlers(kafka),
+    ...transactionHandlers(kafka),
+    ...accessHandlers(kafka),
     ...recordHandlers(kafka),
     ...(yield* traceHandlers),
     ...(yield* eventHandlers),

@@ -21,7 +21,9 @@ const HERE = "this-node.invalid"
 const UNKNOWN: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.UNKNOWN_TOPIC_ID,
-  ErrorCode.GROUP_ID_NOT_FOUND
+  ErrorCode.GROUP_ID_NOT_FOUND,
+  ErrorCode.TRANSACTIONAL_ID_NOT_FOUND,
+  ErrorCode.RESOURCE_NOT_FOUND
 ])
 
 export interface OwnKafka {

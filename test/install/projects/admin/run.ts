@@ -2,11 +2,22 @@
 import { ok } from "node:assert"
 import { startBroker } from "chronik-effect/testing"
 
-const broker = await startBroker({ adminPort: 0 })
+const broker = await startBroker({ adminPort: 0, config: { "authorizer.class.name": "standard" } })
 process.env.CHRONIK_ADMIN = broker.admin!
 const said: Array<unknown> = []
 const { log } = console
-for (const area of ["topics", "records", "groups", "cluster", "traces", "events", "node", "effects"]) {
+for (const area of [
+  "topics",
+  "records",
+  "groups",
+  "cluster",
+  "transactions",
+  "access",
+  "traces",
+  "events",
+  "node",
+  "effects"
+]) {
   const before = said.length
   console.log = (...words: ReadonlyArray<unknown>) => void said.push(words.join(" "))
   await import(`./${area}.js`)

@@ -9,7 +9,7 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
-import { type Refused, reassign } from "./ClusterAdmin.ts"
+import { type ClusterStatus, type Refused, reassign } from "./ClusterAdmin.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
 const BROKER = 4
@@ -34,6 +34,31 @@ export const setStanding = (
       if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Node ${node}`, told?.errorMessage)
     })
   )
+
+const NAMED_MAX = 5
+
+/** A sentence where topics would go on with fewer replicas without the node. `anyway`: how one says that they may. */
+export const removalProblem = (
+  { nodes, partitions }: ClusterStatus,
+  node: number,
+  anyway: string
+): string | undefined => {
+  const left = nodes.filter((one) => one.node !== node && one.alive).length
+  const narrow = partitions.filter(({ replicas }) => replicas.includes(node) && replicas.length > left)
+  const topics = [...new Set(narrow.map(({ topic }) => topic))]
+  if (topics.length === 0) return undefined
+  const named = topics.slice(0, NAMED_MAX).join(", ")
+  const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more topics` : ""
+  return `Without node ${node} there are too few nodes for all replicas of ${named}${more}. Add a node first, or let them go on with a replica less: ${anyway}.`
+}
+
+/** A sentence where these nodes cannot give a topic so many replicas. */
+export const factorProblem = ({ nodes }: ClusterStatus, topic: string, factor: number): string | undefined => {
+  if (factor < 1) return `${topic} cannot have ${factor} replicas: it needs at least one.`
+  const live = nodes.filter(({ alive }) => alive).length
+  if (factor <= live) return undefined
+  return `${topic} cannot have ${factor} replicas: the cluster has ${live} ${live === 1 ? "node" : "nodes"} that live. Add one first.`
+}
 
 /** Lets a voter lead the metadata: it is the controller then. Answered when it has been asked to. */
 export const leadMetadata = (client: KafkaClient, node: number): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>

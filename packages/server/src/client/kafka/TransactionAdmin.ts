@@ -16,7 +16,7 @@ import {
   ListTransactionsApi,
   type ListTransactionsResponse
 } from "@chronik-effect/core/protocol/messages/66_ListTransactions.ts"
-import { Effect } from "effect"
+import { Clock, Effect } from "effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
@@ -107,6 +107,19 @@ export const hangingAmong = Effect.fnUntraced(function* (client: KafkaClient, op
     const takesPart = transaction?.topics.some((one) => one.topic === topic && one.partitions.includes(partition))
     return takesPart !== true
   })
+})
+
+/** Those of all partitions that hang, and whose producer has written nothing there for so long. */
+export const findHanging = Effect.fnUntraced(function* (client: KafkaClient, olderThanMs: number) {
+  const beforeMs = (yield* Clock.currentTimeMillis) - olderThanMs
+  const old: Array<OpenTransaction> = []
+  for (const { name, partitions } of (yield* client.metadata(null)).topics) {
+    for (const { partitionIndex } of partitions) {
+      const open = yield* openTransactions(client, name!, partitionIndex)
+      old.push(...open.filter(({ producer }) => producer.lastTimestamp <= beforeMs))
+    }
+  }
+  return yield* hangingAmong(client, old)
 })
 
 /** Ends it in this partition as if its coordinator had aborted it. */

@@ -22,6 +22,14 @@ export interface KnownUser {
   readonly credentials: ReadonlyArray<UserCredential>
 }
 
+export const DEFAULT_ITERATIONS = 8_192
+
+/** Why no user should be called so, as a sentence. */
+export const nameProblem = (name: string): string | undefined =>
+  name.trim() !== name || /[\p{Cc}\p{Cf}]/u.test(name) || name === ""
+    ? `"${name}" is no name for a user: it has blanks around it, or characters that cannot be seen.`
+    : undefined
+
 const nameOf = (number: number): string =>
   [...SCRAM_MECHANISMS].find(([, mechanism]) => mechanism === number)?.[0] ?? String(number)
 
@@ -72,6 +80,14 @@ export const removeUser = (client: KafkaClient, { name, credentials }: KnownUser
       }),
     { discard: true }
   )
+
+export const removeNamed = (client: KafkaClient, name: string): Effect.Effect<void, ClientError> =>
+  Effect.flatMap(listUsers(client), (users) => {
+    const user = users.find((one) => one.name === name)
+    return user === undefined
+      ? Effect.fail(brokerError(ErrorCode.RESOURCE_NOT_FOUND, `Removing ${name}`, "there is no such user"))
+      : removeUser(client, user)
+  })
 
 type Changes = Partially<AlterUserScramCredentialsRequest>
 

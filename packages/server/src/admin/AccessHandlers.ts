@@ -1,0 +1,48 @@
+/** Users and ACLs. */
+import type { AclAsked, AclView } from "@chronik-effect/core/admin/AccessRpcs.ts"
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import {
+  type Acl,
+  aclInWords,
+  codeOf,
+  EVERY_ACL,
+  Operation,
+  PatternType,
+  Permission,
+  ResourceType,
+  WILDCARD
+} from "@chronik-effect/core/security/Acl.ts"
+import { Effect } from "effect"
+import * as AclAdmin from "../client/kafka/AclAdmin.ts"
+import * as UserAdmin from "../client/kafka/UserAdmin.ts"
+import type { OwnKafka } from "./OwnKafka.ts"
+
+const aclOf = ({ permission = "allow", patternType = "literal", host = WILDCARD, ...asked }: AclAsked): Acl => ({
+  ...asked,
+  host,
+  resourceType: codeOf(ResourceType, asked.resourceType)!,
+  operation: codeOf(Operation, asked.operation)!,
+  patternType: codeOf(PatternType, patternType)!,
+  permission: codeOf(Permission, permission)!
+})
+
+const viewsOf = (acls: ReadonlyArray<Acl>) => acls.map((acl) => aclInWords(acl) as AclView)
+
+export const accessHandlers = (kafka: OwnKafka) => ({
+  Users: () =>
+    Effect.map(kafka(UserAdmin.listUsers), (users) =>
+      users.map(({ name, credentials }) => ({ user: name, mechanisms: credentials.map(({ mechanism }) => mechanism) }))
+    ),
+  SetPassword: ({ user, password }: { readonly user: string; readonly password: string }) => {
+    const message = password === "" ? "The password is empty." : UserAdmin.nameProblem(user)
+    if (message !== undefined) return Effect.fail(new InvalidInput({ message }))
+    return kafka((client) => UserAdmin.setPassword(client, user, password, UserAdmin.DEFAULT_ITERATIONS))
+  },
+  DeleteUser: ({ user }: { readonly user: string }) => kafka((client) => UserAdmin.removeNamed(client, user)),
+  Acls: ({ principal }: { readonly principal?: string | undefined }) =>
+    kafka((client) => Effect.map(AclAdmin.listAcls(client, { ...EVERY_ACL, principal: principal ?? null }), viewsOf)),
+  CreateAcls: ({ acls }: { readonly acls: ReadonlyArray<AclAsked> }) =>
+    kafka((client) => AclAdmin.createAcls(client, acls.map(aclOf))),
+  DeleteAcls: ({ acls }: { readonly acls: ReadonlyArray<AclAsked> }) =>
+    kafka((client) => Effect.map(AclAdmin.deleteAcls(client, acls.map(aclOf)), viewsOf))
+})

@@ -1,0 +1,35 @@
+/** Who belongs to the cluster, who is its controller, and each node's share. Orders are answered when the metadata has them. */
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import type { AddNode, RemoveNode, SetReplicationFactor } from "@chronik-effect/core/admin/ClusterRpcs.ts"
+import { Effect } from "effect"
+import type { Rpc } from "effect/rpc"
+import { clusterStatus, type Spreading, spreadReplicas } from "../client/kafka/ClusterAdmin.ts"
+import * as MemberAdmin from "../client/kafka/MemberAdmin.ts"
+import type { OwnKafka } from "./OwnKafka.ts"
+
+const counted = ({ moves, refused }: Spreading) => ({ moves: moves.length, refused })
+
+export const memberHandlers = (kafka: OwnKafka) => ({
+  Quorum: () => kafka(MemberAdmin.describeQuorum),
+  AddNode: ({ node, observer }: Rpc.Payload<typeof AddNode>) =>
+    kafka((client) => MemberAdmin.setStanding(client, node, observer ? "observer" : "member")),
+  RemoveNode: Effect.fnUntraced(function* ({ node, fewerReplicas }: Rpc.Payload<typeof RemoveNode>) {
+    const problem = fewerReplicas
+      ? undefined
+      : MemberAdmin.removalProblem(yield* kafka(clusterStatus), node, "fewerReplicas")
+    if (problem !== undefined) return yield* new InvalidInput({ message: problem })
+    yield* kafka((client) => MemberAdmin.setStanding(client, node, "leaving"))
+  }),
+  TransferLeadership: Effect.fnUntraced(function* ({ node }: { readonly node: number }) {
+    const [refused] = yield* kafka((client) => MemberAdmin.leadMetadata(client, node))
+    if (refused !== undefined) return yield* new InvalidInput({ message: refused.reason })
+  }),
+  SpreadReplicas: () => Effect.map(kafka(spreadReplicas), counted),
+  SetReplicationFactor: Effect.fnUntraced(function* (asked: Rpc.Payload<typeof SetReplicationFactor>) {
+    const { topic, replicationFactor: factor } = asked
+    yield* kafka((client) => client.topic(topic, true))
+    const problem = MemberAdmin.factorProblem(yield* kafka(clusterStatus), topic, factor)
+    if (problem !== undefined) return yield* new InvalidInput({ message: problem })
+    return counted(yield* kafka((client) => spreadReplicas(client, { topic, factor })))
+  })
+})

@@ -1,0 +1,58 @@
+/** Transactions: which there are, and an end for those that hang. */
+import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
+import type { AbortTransaction, Transactions } from "@chronik-effect/core/admin/TransactionRpcs.ts"
+import { Effect } from "effect"
+import type { Rpc } from "effect/rpc"
+import * as TransactionAdmin from "../client/kafka/TransactionAdmin.ts"
+import { type OwnKafka, pageOf } from "./OwnKafka.ts"
+
+/** As the contract says. */
+const HANGING_MS = 15 * 60_000
+
+const summaryOf = ({ transactionalId, transactionState, producerId }: TransactionAdmin.ListedTransaction) => ({
+  transactionalId,
+  state: transactionState,
+  producerId
+})
+
+export const transactionHandlers = (kafka: OwnKafka) => ({
+  Transactions: (asked: Rpc.Payload<typeof Transactions>) =>
+    Effect.map(kafka(TransactionAdmin.listTransactions), (all) => {
+      const { page, leftOut } = pageOf(all, (one) => one.transactionalId, asked)
+      return { transactions: page.map(summaryOf), leftOut }
+    }),
+  Transaction: Effect.fnUntraced(function* ({ transactionalId }: { readonly transactionalId: string }) {
+    const found = yield* kafka((client) => TransactionAdmin.describeTransaction(client, transactionalId))
+    return {
+      ...summaryOf(found),
+      producerEpoch: found.producerEpoch,
+      startedAtMs: found.transactionStartTimeMs < 0 ? null : found.transactionStartTimeMs,
+      timeoutMs: found.transactionTimeoutMs,
+      topics: found.topics
+    }
+  }),
+  HangingTransactions: Effect.fnUntraced(function* ({ olderThanMs }: { readonly olderThanMs?: number | undefined }) {
+    const hanging = yield* kafka((client) => TransactionAdmin.findHanging(client, olderThanMs ?? HANGING_MS))
+    return hanging.map(({ topic, partition, producer }) => ({
+      topic,
+      partition,
+      offset: producer.currentTxnStartOffset,
+      producerId: producer.producerId
+    }))
+  }),
+  AbortTransaction: Effect.fnUntraced(function* ({ topic, partition, offset }: Rpc.Payload<typeof AbortTransaction>) {
+    const place = `offset ${offset} of ${topic}-${partition}`
+    yield* kafka((client) => client.topic(topic, true))
+    const open = yield* kafka((client) => TransactionAdmin.openTransactions(client, topic, partition))
+    const found = open.find(({ producer }) => producer.currentTxnStartOffset === offset)
+    if (found === undefined) return yield* new NotFound({ message: `No open transaction begins at ${place}.` })
+    // Aborted here and committed in its other partitions, it would be half a transaction.
+    const hanging = yield* kafka((client) => TransactionAdmin.hangingAmong(client, [found]))
+    if (hanging.length === 0) {
+      return yield* new InvalidInput({
+        message: `The transaction at ${place} does not hang: its coordinator will end it.`
+      })
+    }
+    yield* kafka((client) => TransactionAdmin.abortTransaction(client, found))
+  })
+})
