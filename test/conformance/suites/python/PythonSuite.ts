@@ -5,7 +5,7 @@ import { existsSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { addTold, toldCases } from "../External.ts"
 import { folder, installed, must, run } from "../Programs.ts"
-import { type Case, Cases, type Context, type Suite } from "../Suite.ts"
+import { type Case, Cases, type Context, Skip, type Suite } from "../Suite.ts"
 
 interface Client {
   /** Name of the environment's folder. */
@@ -65,6 +65,14 @@ const prepare = async (context: Context, client: Client): Promise<string | undef
     return `pip could not install ${client.packages.join(", ")}: ${pip.stderr.trim().split("\n").at(-1)}`
   writeFileSync(mark, "")
   return undefined
+}
+
+/** The interpreter of a client's environment, which is made where it is missing. Throws `Skip`. */
+export const pythonOf = async (context: Context, environment: string): Promise<string> => {
+  const client = CLIENTS.find((one) => one.environment === environment)!
+  const missing = await prepare(context, client)
+  if (missing !== undefined) throw new Skip(missing)
+  return join(environmentOf(context, client), "bin", "python")
 }
 
 const runClient = (context: Context, client: Client): Promise<ReadonlyArray<Case>> =>

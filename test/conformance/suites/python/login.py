@@ -1,15 +1,36 @@
 """A Python client logs in over TLS, writes a record and reads it.
 
-Usage: login.py kafka|confluent HOST:PORT CA-FILE MECHANISM USER PASSWORD TOPIC
+Usage: login.py kafka|confluent HOST:PORT CA-FILE MECHANISM USER PASSWORD-OR-TOKEN TOPIC
 """
+import logging
+import os
 import sys
+import time
 
 library, address, ca, mechanism, user, password, topic = sys.argv[1:]
 
 
+def heard(complaint):
+    """Both clients try a refused login again until their time is up: the first refusal is enough."""
+    if "authentication" in str(complaint).lower():
+        print("refused:", complaint, flush=True)
+        os._exit(3)
+
+
+class Complaints(logging.Handler):
+    def emit(self, record):
+        heard(record.getMessage())
+
+
 def kafka_python():
     from kafka import KafkaConsumer, KafkaProducer
+    from kafka.net.sasl.oauth import AbstractTokenProvider
 
+    class Token(AbstractTokenProvider):
+        def token(self):
+            return password
+
+    logging.getLogger("kafka").addHandler(Complaints(logging.ERROR))
     how = dict(
         bootstrap_servers=address,
         security_protocol="SASL_SSL",
@@ -17,6 +38,7 @@ def kafka_python():
         sasl_mechanism=mechanism,
         sasl_plain_username=user,
         sasl_plain_password=password,
+        sasl_oauth_token_provider=Token(),
     )
     producer = KafkaProducer(**how)
     producer.send(topic, mechanism.encode()).get(20)
@@ -35,9 +57,12 @@ def confluent():
         "security.protocol": "SASL_SSL",
         "ssl.ca.location": ca,
         "sasl.mechanisms": mechanism,
-        "sasl.username": user,
-        "sasl.password": password,
+        "error_cb": heard,
     }
+    if mechanism == "OAUTHBEARER":
+        how["oauth_cb"] = lambda _: (password, time.time() + 600)
+    else:
+        how.update({"sasl.username": user, "sasl.password": password})
     producer = Producer({**how, "message.timeout.ms": 20000})
     producer.produce(topic, mechanism.encode())
     if producer.flush(20) > 0:
