@@ -5,6 +5,7 @@
  * says nothing about a broker. A test that the runner knows and the list does not is a failure: somebody must decide.
  */
 import { readFileSync } from "node:fs"
+import type { DoorProtocol } from "../logins/Door.ts"
 
 export type Protocol = "classic" | "consumer"
 
@@ -18,10 +19,14 @@ export interface AllowedTest {
   readonly nodes?: number
   /** Broker configs that the test takes for granted. */
   readonly config?: Readonly<Record<string, string>>
+  /** Stretches its own time limit, where that leaves no room for the Java tools that it starts. */
+  readonly timeFactor?: number
+  /** It needs a listener of this kind, and gets a node of its own that has one. */
+  readonly listener?: DoorProtocol
+  /** Sub-tests that check more when their client has logged in: they run once more, over SASL_SSL. */
+  readonly loginParts?: ReadonlyArray<string>
   /** Sub-tests that must pass although the test as a whole cannot; each is a part of a sub-test's name. */
   readonly parts?: ReadonlyArray<string>
-  /** Of these parts, the ones that the test itself leaves out with the consumer protocol. */
-  readonly consumerSkips?: ReadonlyArray<string>
 }
 
 /** The version whose names and tests the list is about. */
@@ -36,13 +41,11 @@ export interface Group {
   readonly scenario: "default" | "noautocreate"
   readonly nodes: number
   readonly config: Readonly<Record<string, string>>
+  readonly listener: DoorProtocol | undefined
   readonly tests: ReadonlyArray<AllowedTest>
   /** Only the sub-tests with this in their name, of the only test. */
   readonly part: string | undefined
 }
-
-const partsOf = (test: AllowedTest, protocol: Protocol): ReadonlyArray<string> =>
-  (test.parts ?? []).filter((part) => protocol === "classic" || !(test.consumerSkips ?? []).includes(part))
 
 export const groups = (tests: ReadonlyArray<AllowedTest>, protocol: Protocol): ReadonlyArray<Group> => {
   const whole = new Map<string, Array<AllowedTest>>()
@@ -56,12 +59,16 @@ export const groups = (tests: ReadonlyArray<AllowedTest>, protocol: Protocol): R
     const [number, scenario] = key.split(" ") as [string, Group["scenario"]]
     const config = Object.assign({}, ...members.map((test) => test.config ?? {})) as Readonly<Record<string, string>>
     const nodes = Math.max(...members.map((test) => test.nodes ?? 1))
-    return { number, scenario, nodes, config, tests: members, part: undefined }
+    const listener = members.find((test) => test.listener !== undefined)?.listener
+    return { number, scenario, nodes, config, listener, tests: members, part: undefined }
   })
   return all.flatMap((group) => [
     group,
     ...group.tests.flatMap((test) =>
-      test[protocol] === true ? [] : partsOf(test, protocol).map((part) => ({ ...group, tests: [test], part }))
+      test[protocol] === true ? [] : (test.parts ?? []).map((part) => ({ ...group, tests: [test], part }))
+    ),
+    ...group.tests.flatMap((test) =>
+      (test.loginParts ?? []).map((part): Group => ({ ...group, listener: "SASL_SSL", tests: [test], part }))
     )
   ])
 }

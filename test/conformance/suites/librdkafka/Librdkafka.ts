@@ -7,14 +7,17 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { stripVTControlCharacters } from "node:util"
+import { withDoor } from "../logins/Door.ts"
 import { account, type Finished, run } from "../Programs.ts"
 import { type Case, Cases, type Context, type Suite } from "../Suite.ts"
 import { type AllowedTest, type Group, groups, type Protocol, readAllowList } from "./AllowList.ts"
 import { buildLibrdkafka, kafkaScripts, testsFolder } from "./Build.ts"
+import { type Target, withSecured } from "./Secured.ts"
 
 /** The release whose behaviour the tests expect: the newest that they know. */
 const BROKER_VERSION = "4.2.0"
 const TEST_MS_MAX = 900_000
+const PARTITIONS = 4
 
 interface Verdict {
   readonly state: string
@@ -26,14 +29,26 @@ interface Ran {
   readonly verdicts: ReadonlyMap<string, Verdict>
 }
 
-const runGroup = (context: Context, group: Group, protocol: Protocol, kafkaPath: string | undefined): Promise<Ran> => {
+const withTarget = (context: Context, group: Group, use: (target: Target) => Promise<Ran>): Promise<Ran> => {
+  const { listener, nodes } = group
   const config = { ...group.config, "auto.create.topics.enable": String(group.scenario === "default") }
-  return context.withBroker({ partitions: 4, nodes: group.nodes, config }, async (broker) => {
+  if (listener === undefined) return context.withBroker({ partitions: PARTITIONS, nodes, config }, use)
+  return withDoor(listener, { ...config, "num.partitions": String(PARTITIONS) }, (door) =>
+    withSecured(listener, door, use)
+  )
+}
+
+const runGroup = (context: Context, group: Group, protocol: Protocol, kafkaPath: string | undefined): Promise<Ran> =>
+  withTarget(context, group, async (broker) => {
     const scratch = mkdtempSync(join(tmpdir(), "chronik-librdkafka-"))
     const tests = testsFolder(context.cache)
     const report = join(scratch, "report.json")
-    writeFileSync(join(scratch, "test.conf"), `bootstrap.servers=${broker.bootstrap}\n`)
+    const settings = [`bootstrap.servers=${broker.bootstrap}`, ...(broker.settings ?? [])]
+    const timeFactor = Math.max(...group.tests.map((test) => test.timeFactor ?? 1))
+    if (timeFactor > 1) settings.push(`test.timeout.multiplier=${timeFactor}`)
+    writeFileSync(join(scratch, "test.conf"), `${settings.join("\n")}\n`)
     const env = {
+      ...broker.env,
       TESTS: group.number,
       TEST_KAFKA_VERSION: BROKER_VERSION,
       TEST_SCENARIO: group.scenario,
@@ -58,7 +73,6 @@ const runGroup = (context: Context, group: Group, protocol: Protocol, kafkaPath:
       rmSync(scratch, { recursive: true, force: true })
     }
   })
-}
 
 /** A broker that did not start leaves the tests without a verdict: so do the ones that were not tried. */
 const attempt = (context: Context, group: Group, protocol: Protocol, kafkaPath: string | undefined): Promise<Ran> =>
@@ -80,10 +94,12 @@ const verdictsOf = (report: string, number: string): ReadonlyMap<string, Verdict
 
 const written = (finished: Finished): string => stripVTControlCharacters(`${finished.stdout}\n${finished.stderr}`)
 
+const caseName = ({ name }: AllowedTest, { part }: Group): string => (part === undefined ? name : `${name} (${part})`)
+
 const judge = (test: AllowedTest, protocol: Protocol, group: Group, ran: Ran): Case => {
   const verdict = ran.verdicts.get(test.name)
   const seconds = verdict?.seconds ?? 0
-  const name = group.part === undefined ? test.name : `${test.name} (${group.part})`
+  const name = caseName(test, group)
   const rule = group.part === undefined ? test[protocol] : true
   if (verdict?.state === "PASSED") {
     // A filter that no sub-test's name matches would pass, too.
@@ -119,12 +135,12 @@ const unlisted = (ran: Ran, known: ReadonlySet<string>): ReadonlyArray<Case> =>
     }))
 
 const wanted = (context: Context, protocol: Protocol): ReadonlyArray<Group> => {
-  const named = (test: AllowedTest) => context.only.some((part) => test.name.includes(part))
+  const named = (name: string) => context.only.some((part) => name.includes(part))
   return groups(readAllowList(), protocol).filter((group) =>
     // What does not pass runs only when it is asked for by name: most of it waits until a limit ends it.
     context.only.length === 0
       ? group.part !== undefined || group.tests.some((test) => test[protocol] === true)
-      : group.tests.some(named)
+      : group.tests.some((test) => named(caseName(test, group)))
   )
 }
 
