@@ -6,24 +6,17 @@ import { codeAround, isEmpty, type Rule } from "../Rule.ts"
 
 /** APIs that Kafka offers and ours does not. */
 const NOT_SERVED: ReadonlyMap<number, string> = new Map([
-  [17, "no SASL yet"],
-  [36, "no SASL yet"],
-  [38, "no delegation tokens"],
-  [39, "no delegation tokens"],
-  [40, "no delegation tokens"],
-  [41, "no delegation tokens"],
-  [50, "no SCRAM users yet"],
-  [51, "no SCRAM users yet"],
   [71, "no sink for clients' telemetry"],
-  [72, "no sink for clients' telemetry"],
-  [80, "the quorum is our own"],
-  [81, "the quorum is our own"]
+  [72, "no sink for clients' telemetry"]
 ])
-const SHARE_AND_STREAMS_FIRST = 76
+const SHARE_AND_STREAMS = [
+  [76, 79],
+  [83, 92]
+] as const
 
 const isNotServed = (entry: Value | undefined): boolean => {
   const key = Number(entry?.apiKey)
-  return NOT_SERVED.has(key) || (key >= SHARE_AND_STREAMS_FIRST && key <= 92)
+  return NOT_SERVED.has(key) || SHARE_AND_STREAMS.some(([first, last]) => key >= first && key <= last)
 }
 
 const NEWER: ReadonlySet<unknown> = new Set([18, 28, 42])
@@ -41,7 +34,7 @@ export const administrationRules: ReadonlyArray<Rule> = [
   {
     api: "ApiVersions",
     path: "apiKeys[]",
-    what: `keys that ours does not offer: ${[...NOT_SERVED].map(([key, why]) => `${key} (${why})`).join(", ")}, 76-92 (no share and streams groups)`,
+    what: `keys that ours does not offer: ${[...NOT_SERVED].map(([key, why]) => `${key} (${why})`).join(", ")}, 76-79 and 83-92 (no share and streams groups)`,
     when: ({ kafka, ours }) => ours === undefined && isNotServed(kafka as Value),
     reason: "Clients change what they do on the mere presence of a key, so only what is served is offered."
   },

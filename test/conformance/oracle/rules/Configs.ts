@@ -19,14 +19,28 @@ const TYPES: ReadonlySet<unknown> = new Set([2, BROKER, LOGGER, 16, GROUP])
 
 /** What this broker has not, by the beginning of the names that configure it. */
 const NOT_HERE = [
-  "sasl.",
-  "ssl.",
-  "security.",
-  "delegation.",
-  "connections.max.reauth.ms",
-  "connection.failed.authentication.delay.ms",
+  "sasl.kerberos.",
+  "sasl.login.",
+  "sasl.mechanism.",
+  "sasl.client.callback.",
+  "sasl.server.callback.",
+  "sasl.oauthbearer.assertion.",
+  "sasl.oauthbearer.client.",
+  "sasl.oauthbearer.jwks.endpoint.retry.",
+  "sasl.oauthbearer.jwt.",
+  "sasl.oauthbearer.scope",
+  "sasl.oauthbearer.token.",
+  "ssl.allow.",
+  "ssl.endpoint.identification.algorithm",
+  "ssl.engine.factory.class",
+  "ssl.keymanager.algorithm",
+  "ssl.trustmanager.algorithm",
+  "ssl.truststore.password",
+  "ssl.protocol",
+  "ssl.provider",
+  "ssl.secure.random.implementation",
+  "security.providers",
   "principal.builder.class",
-  "authorizer.class.name",
   "early.start.listeners",
   "share.",
   "group.share.",
@@ -50,6 +64,7 @@ const NOT_HERE = [
 /** What a node says of itself: where it is and what it was started with. */
 const OF_THE_NODE: ReadonlySet<string> = new Set([
   "advertised.listeners",
+  "controller.listener.names",
   "inter.broker.listener.name",
   "listener.security.protocol.map",
   "listeners",
@@ -75,7 +90,10 @@ const OTHER_DEFAULTS: ReadonlyMap<string, string> = new Map([
   ["group.initial.rebalance.delay.ms", "the first records come without a pause"],
   ["leader.imbalance.check.interval.seconds", "a hand-over costs nobody anything, so leaders are back soon"],
   ["offsets.topic.replication.factor", "one node alone works as it comes"],
-  ["sasl.enabled.mechanisms", "no Kerberos"]
+  ["sasl.enabled.mechanisms", "no Kerberos"],
+  ["socket.listen.backlog.size", "many clients may connect at once"],
+  ["ssl.keystore.type", "PEM: Java's own stores are not read"],
+  ["ssl.truststore.type", "PEM as well"]
 ])
 
 /** Names of the script of which there is no resource. */
@@ -109,7 +127,7 @@ export const configRules: ReadonlyArray<Rule> = [
       difference.ours === undefined &&
       NOT_HERE.some((beginning) => nameOf(difference).startsWith(beginning)),
     reason:
-      "They configure SASL, TLS, authorizers, tokens, share and streams groups, KRaft, tiered storage, telemetry and Java classes, which ours has not; a config without effect would mislead."
+      "They configure Kerberos, a broker's own logins, Java's TLS, share and streams groups, KRaft, tiered storage, telemetry and Java classes, which ours has not; a config without effect would mislead."
   },
   {
     api: "DescribeConfigs",
