@@ -1,0 +1,192 @@
+/**
+ * What TLS costs a produce, here and in Apache Kafka: each broker has a listener without and one with it, and the four are asked in turns.
+ *
+ *   npm run build && npm run bench:tls -- [--rounds 5] [--seconds 1] [--warm-up 3]
+ *
+ * Both show the same certificate and speak the same suite of TLS 1.3. Each connection has one request with acks=all under way; ours answers
+ * it after an fsync, Kafka without one. A figure is the median of the rounds. The client shares the machine and encrypts as well, so the
+ * broker's processor time says more about the broker than the throughput does.
+ */
+import { execFileSync } from "node:child_process"
+import { randomBytes } from "node:crypto"
+import { readFileSync, rmSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { parseArgs } from "node:util"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { createTopic, LATEST, listOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { makeKafkaClient, retrying } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import { type ProduceLane, produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { Effect } from "effect"
+import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
+import { renderTable } from "../../packages/cli/src/render/table.ts"
+import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { KAFKA_RETENTION } from "./Candidates.ts"
+import { examine, PATHS, processorMs } from "./Machine.ts"
+
+const HOST = "127.0.0.1"
+const LOADS = [
+  { name: "100 B, 64 connections", bytes: 100, connections: 64 },
+  { name: "64 KiB, 16 connections", bytes: 65_536, connections: 16 }
+] as const
+type Load = (typeof LOADS)[number]
+const PARTITIONS = 8
+const RETENTION = new Map([
+  ["retention.bytes", "16000000"],
+  ["segment.bytes", "67108864"]
+])
+
+interface Broker {
+  readonly name: string
+  readonly pid: number
+  readonly ports: { readonly plain: number; readonly TLS: number }
+}
+
+const twoPorts = Effect.promise(async () => ({ plain: await freePort(), TLS: await freePort() }))
+
+const listenersOf = ({ plain, TLS }: Broker["ports"]) => `PLAINTEXT://${HOST}:${plain},SSL://${HOST}:${TLS}`
+
+const tlsOf = (folder: string) => [
+  "ssl.keystore.type=PEM",
+  `ssl.keystore.location=${join(folder, "broker.pem")}`,
+  "ssl.enabled.protocols=TLSv1.3",
+  "ssl.cipher.suites=TLS_AES_256_GCM_SHA384"
+]
+
+const startOurs = Effect.fnUntraced(function* (folder: string) {
+  const ports = yield* twoPorts
+  const file = join(folder, "ours.properties")
+  const settings = [`listeners=${listenersOf(ports)}`, "log.retention.check.interval.ms=1000", ...tlsOf(folder)]
+  writeFileSync(file, settings.join("\n"))
+  const broker = new BrokerProcess(ports.plain, join(folder, "ours"), ["--config", file], PATHS.bundle, false)
+  yield* Effect.addFinalizer(() => Effect.promise(() => broker.end()))
+  yield* Effect.promise(() => broker.start())
+  return { name: "ours", pid: broker.pid, ports }
+})
+
+const startKafka = Effect.fnUntraced(function* (folder: string) {
+  const ports = yield* twoPorts
+  const controller = `${HOST}:${yield* Effect.promise(() => freePort())}`
+  const listeners = `${listenersOf(ports)},CONTROLLER://${controller}`
+  const env = { ...process.env, PORT: String(ports.plain) }
+  const peer = (command: string, ...args: ReadonlyArray<string>) =>
+    execFileSync(PATHS.kafkaPeer, [command, join(folder, "kafka"), ...args], { encoding: "utf8", env })
+  yield* Effect.addFinalizer(() => Effect.sync(() => peer("down")))
+  peer(
+    "up",
+    "1",
+    `listeners=${listeners}`,
+    `advertised.listeners=${listeners}`,
+    `controller.quorum.bootstrap.servers=${controller}`,
+    "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL",
+    ...KAFKA_RETENTION,
+    ...tlsOf(folder)
+  )
+  return { name: "kafka", pid: Number(peer("pids").trim()), ports }
+})
+
+/** One listener of a broker, with a topic of its own and connections that stand. */
+const openSide = Effect.fnUntraced(function* ({ name, pid, ports }: Broker, way: "plain" | "TLS", folder: string) {
+  const [topic, port] = [way, ports[way]]
+  const tls = way === "TLS" ? { authorities: readFileSync(join(folder, "ca.pem"), "utf8") } : undefined
+  const client = yield* makeKafkaClient({ bootstrap: `${HOST}:${port}`, tls, patient: true })
+  yield* createTopic(client, { name: topic, partitions: PARTITIONS, replicationFactor: 1, configs: RETENTION })
+  // Kafka says "created" before all partitions serve.
+  for (let i = 0; i < PARTITIONS; i++) yield* retrying(client.timeoutMs, () => listOffset(client, topic, i, LATEST))
+  const { topicId } = yield* client.topic(topic)
+  const lanes: Array<ProduceLane> = []
+  for (let i = 0; i < Math.max(...LOADS.map(({ connections }) => connections)); i++) {
+    const connection = yield* client.dedicated({ host: HOST, port })
+    lanes.push(yield* produceLane(connection, { topic, topicId, partition: i % PARTITIONS }, -1, client.timeoutMs))
+  }
+  return { name: `${name}, ${way}`, pid, lanes }
+})
+type Side = Effect.Success<ReturnType<typeof openSide>>
+
+const quantile = (values: ReadonlyArray<number>, share: number): number =>
+  Float64Array.from(values).sort()[Math.floor(share * (values.length - 1))]!
+
+const measure = async ({ pid, lanes }: Side, { bytes, connections }: Load, seconds: number) => {
+  const batch = buildBatch([{ key: null, value: randomBytes(bytes), timestamp: Date.now() }])
+  const usedMs = () => processorMs(pid) ?? Number.NaN
+  const times: Array<number> = []
+  const [usedBeforeMs, startMs] = [usedMs(), performance.now()]
+  const drive = async (lane: ProduceLane) => {
+    for (let sentMs = performance.now(); sentMs < startMs + seconds * 1_000; sentMs = performance.now()) {
+      await new Promise((answered, failed) => lane.send(batch, answered, failed))
+      times.push(performance.now() - sentMs)
+    }
+  }
+  await Promise.all(lanes.slice(0, connections).map(drive))
+  return {
+    perSecond: (1_000 * times.length) / (performance.now() - startMs),
+    processorMicros: (1_000 * (usedMs() - usedBeforeMs)) / times.length,
+    p50Ms: quantile(times, 0.5),
+    p99Ms: quantile(times, 0.99)
+  }
+}
+type Round = Awaited<ReturnType<typeof measure>>
+
+const COLUMNS = ["requests/s", "least-most", "MB/s", "p50 ms", "p99 ms", "broker µs/request"]
+
+const cellsOf = (rounds: ReadonlyArray<Round>, { bytes }: Load): ReadonlyArray<string> => {
+  const of = (figure: keyof Round, share = 0.5) =>
+    quantile(
+      rounds.map((round) => round[figure]),
+      share
+    )
+  return [
+    of("perSecond").toFixed(0),
+    `${of("perSecond", 0).toFixed(0)}-${of("perSecond", 1).toFixed(0)}`,
+    ((of("perSecond") * bytes) / 1e6).toFixed(1),
+    of("p50Ms").toFixed(2),
+    of("p99Ms").toFixed(2),
+    of("processorMicros").toFixed(1)
+  ]
+}
+
+const { values } = parseArgs({
+  options: {
+    rounds: { type: "string", default: "5" },
+    seconds: { type: "string", default: "1" },
+    "warm-up": { type: "string", default: "3" }
+  }
+})
+for (const [name, value] of Object.entries(values)) {
+  if (!(Number(value) > 0)) throw new Error(`--${name} is "${value}", but it is a number above 0.`)
+}
+
+const compare = async (sides: ReadonlyArray<Side>, load: Load): Promise<void> => {
+  for (const side of sides) await measure(side, load, Number(values["warm-up"]))
+  const rounds = new Map(sides.map((side) => [side, [] as Array<Round>]))
+  for (let round = 0; round < Number(values.rounds); round++) {
+    // What a broker has left for the disk must not always meet the same successor.
+    for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
+      rounds.get(side)!.push(await measure(side, load, Number(values.seconds)))
+    }
+  }
+  const columns = [{ title: load.name }, ...COLUMNS.map((title) => ({ title, align: "right" as const }))]
+  const rows = [...rounds].map(([{ name }, its]) => [name, ...cellsOf(its, load)])
+  console.log(`\n${renderTable(columns, rows)}`)
+}
+
+const main = Effect.gen(function* () {
+  const machine = examine()
+  console.log([JSON.stringify(machine.facts), ...machine.missing].join("\n"))
+  const folder = temporaryDirectory()
+  yield* Effect.addFinalizer(() => Effect.sync(() => rmSync(folder, { recursive: true, force: true })))
+  const wanted = [{ file: "broker.pem", subject: "CN=localhost", names: [HOST] }]
+  for (const [file, text] of yield* Effect.promise(() => signedCertificates(wanted, 1))) {
+    writeFileSync(join(folder, file), text)
+  }
+  const sides: Array<Side> = []
+  for (const start of [...(machine.bundle ? [startOurs] : []), ...(machine.kafka ? [startKafka] : [])]) {
+    const broker = yield* start(folder)
+    sides.push(yield* openSide(broker, "plain", folder), yield* openSide(broker, "TLS", folder))
+  }
+  for (const load of LOADS) yield* Effect.promise(() => compare(sides, load))
+})
+
+// Kafka is no child of this process, and would outlive it.
+const stopped = new AbortController()
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => stopped.abort())
+await Effect.runPromise(Effect.scoped(main), { signal: stopped.signal })
