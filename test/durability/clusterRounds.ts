@@ -11,7 +11,8 @@
  */
 import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { ACCOUNTS_PARTITIONS, ACCOUNTS_TOPIC, Bank } from "./cluster/Bank.ts"
+import { ACCOUNTS_TOPIC, Bank } from "./cluster/Bank.ts"
+import { ACCOUNTS_PARTITIONS } from "./cluster/Books.ts"
 import { CLIENTS_PARTITIONS, CLIENTS_TOPIC, Clients } from "./cluster/Clients.ts"
 import { described, makeTopic, makeWriters, statusOf, whole } from "./cluster/Cluster.ts"
 import { compareDisks } from "./cluster/Disks.ts"
@@ -34,6 +35,8 @@ const FLOWS_AGAIN_MS_MAX = 30_000
 const WHOLE_MS_MAX = 120_000
 /** A coordinator's death, and sessions of consumers that come back as somebody else. */
 const GROUPS_MS_MAX = 60_000
+/** Before one fault in so many a transaction is left open for good. */
+const DESERTION_ROUNDS = 8
 const TEARDOWN_MS_MAX = 30_000
 
 export interface ClusterOptions {
@@ -207,7 +210,14 @@ export const clusterRounds = async (options: ClusterOptions): Promise<ClusterRep
     hunt = new Hunt(nodes, writers, clients, options)
     const hunting = (async () => {
       await clients.flows(GROUPS_MS_MAX)
-      while (hunt.goesOn) await hunt.round()
+      while (hunt.goesOn) {
+        const desertion = hunt.rounds % DESERTION_ROUNDS === 0 ? await bank.desert() : undefined
+        await hunt.round()
+        if (desertion === undefined) continue
+        await whole(nodes.bootstrap, WHOLE_MS_MAX)
+        hunt.note("whole")
+        hunt.note(`readers are past a transaction that was left ${Math.round(await bank.getsPast(desertion))} ms ago`)
+      }
     })()
     // Whoever finds a broken promise ends the hunt.
     await Promise.race([hunting, Promise.all([running, hunting])])

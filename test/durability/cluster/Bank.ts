@@ -1,24 +1,29 @@
 /**
  * A bank among failing nodes: for each order in its input it takes money from one account and gives it to another, in partitions that other
- * nodes may lead. One transaction in ten is aborted on purpose.
+ * nodes may lead. One transaction in ten is aborted on purpose, and each teller ends at a random moment as a killed one does: its connections close,
+ * whatever is under way, and its successor knows nothing of it. One that deserts has no successor.
  *
- * Whenever one reads what is committed, no order is booked twice on one side; and at the end each order up to where the bank has read is
+ * Whenever one reads what is committed, no money is made or lost (`Books`); and at the end each order up to where the bank has read is
  * booked once on both sides, and none behind that.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { readableEnd } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { LATEST, listOffset, readableEnd } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { groupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
-import { type Entry, Teller } from "./Teller.ts"
+import { ACCOUNTS_PARTITIONS, Books, BrokenPromise, sidesOf, VOID } from "./Books.ts"
+import { Teller, TRANSACTION_MS_MAX } from "./Teller.ts"
 
 export const ACCOUNTS_TOPIC = "accounts"
-export const ACCOUNTS_PARTITIONS = 3
 const GROUP = "bank"
 const ORDERS_MAX = 5
 const ABORTED = 0.1
 const PAUSE_MS = 20
+const LIFE_MS_MAX = 6_000
+/** For the abort's record and its markers, and for asking, on a machine that others use as well. */
+const ENDING_MS_MAX = 5_000
+const PARTITIONS = Array.from({ length: ACCOUNTS_PARTITIONS }, (_, partition) => partition)
 
 export interface BankOptions {
   readonly bootstrap: string
@@ -28,14 +33,10 @@ export interface BankOptions {
   readonly seed: number
 }
 
-/** The two sides of an order: they lie in one partition, or in two. */
-const sidesOf = (input: number, offset: number): ReadonlyArray<Entry> => {
-  const from = offset % ACCOUNTS_PARTITIONS
-  const to = (from + (offset % 2)) % ACCOUNTS_PARTITIONS
-  return [
-    { partition: from, value: `${input}:${offset}:-` },
-    { partition: to, value: `${input}:${offset}:+` }
-  ]
+/** A transaction that was left open: when, and where the partitions ended then. */
+export interface Desertion {
+  readonly atMs: number
+  readonly ends: ReadonlyArray<number>
 }
 
 export class Bank {
@@ -46,8 +47,8 @@ export class Bank {
   lastError = ""
   readonly #options: BankOptions
   readonly #random: Prng
-  /** By partition of the accounts: what was read, and up to where. */
-  readonly #seen = Array.from({ length: ACCOUNTS_PARTITIONS }, () => new Set<string>())
+  readonly #books = new Books()
+  /** By partition of the accounts. */
   readonly #readTo: Array<number> = Array.from({ length: ACCOUNTS_PARTITIONS }, () => 0)
 
   constructor(options: BankOptions) {
@@ -63,7 +64,7 @@ export class Bank {
 
   async #serve(input: number, stopped: AbortSignal): Promise<void> {
     while (!stopped.aborted) {
-      const life = Effect.scoped(this.#life(input, stopped))
+      const life = Effect.timeoutOption(Effect.scoped(this.#life(input, stopped)), this.#random.below(LIFE_MS_MAX))
       await Effect.runPromise(
         Effect.catch(life, (error) =>
           Effect.sync(() => {
@@ -75,10 +76,39 @@ export class Bank {
     }
   }
 
-  readonly #life = Effect.fnUntraced(function* (this: Bank, input: number, stopped: AbortSignal) {
+  #begin(input: number, id = `${GROUP}-${input}`) {
     const { bootstrap, input: topic } = this.#options
-    const account = { group: GROUP, input: { topic, partition: input }, output: ACCOUNTS_TOPIC }
-    const teller = yield* Teller.begin(bootstrap, `${GROUP}-${input}`, account)
+    return Teller.begin(bootstrap, id, { group: GROUP, input: { topic, partition: input }, output: ACCOUNTS_TOPIC })
+  }
+
+  /** Leaves a transaction open in each partition, which only its timeout ends. */
+  async desert(): Promise<Desertion> {
+    const entries = PARTITIONS.map((partition) => ({ partition, value: VOID }))
+    const leave = Effect.scoped(Effect.flatMap(this.#begin(0, "deserter"), (teller) => teller.enter(entries)))
+    await Effect.runPromise(Effect.retry(leave, { times: 5 }))
+    const ends = await this.#withClient((client) =>
+      Effect.forEach(PARTITIONS, (partition) => listOffset(client, ACCOUNTS_TOPIC, partition, LATEST))
+    )
+    return { atMs: performance.now(), ends }
+  }
+
+  /** For a cluster that is whole: readers get past it by its timeout, or now where that is over. Gives the time since it was left. */
+  async getsPast({ atMs, ends }: Desertion): Promise<number> {
+    const deadlineMs = Math.max(atMs + TRANSACTION_MS_MAX, performance.now()) + ENDING_MS_MAX
+    for (const [partition, end] of ends.entries()) {
+      while ((await this.#withClient((client) => readableEnd(client, ACCOUNTS_TOPIC, partition))) < end) {
+        if (performance.now() > deadlineMs) {
+          throw new BrokenPromise(`readers of ${ACCOUNTS_TOPIC}-${partition} wait before ${end} beyond the timeout`)
+        }
+        await new Promise((next) => setTimeout(next, PAUSE_MS))
+      }
+    }
+    return performance.now() - atMs
+  }
+
+  readonly #life = Effect.fnUntraced(function* (this: Bank, input: number, stopped: AbortSignal) {
+    const { input: topic } = this.#options
+    const teller = yield* this.#begin(input)
     while (!stopped.aborted) {
       const { client, position } = teller
       const end = yield* readableEnd(client, topic, input)
@@ -88,7 +118,8 @@ export class Bank {
         continue
       }
       const isCommitted = !this.#random.chance(ABORTED)
-      const entries = orders.flatMap(({ offset }) => sidesOf(input, offset))
+      const sides = orders.flatMap(({ offset }) => sidesOf(input, offset))
+      const entries = isCommitted ? sides : sides.map((side) => ({ ...side, value: VOID }))
       yield* teller.book(entries, orders.at(-1)!.offset + 1, isCommitted)
       if (isCommitted) this.committed++
       else this.aborted++
@@ -110,7 +141,7 @@ export class Bank {
   }
 
   readonly #readOn = Effect.fnUntraced(function* (this: Bank, client: KafkaClient) {
-    for (const [partition, seen] of this.#seen.entries()) {
+    for (const partition of PARTITIONS) {
       const end = yield* readableEnd(client, ACCOUNTS_TOPIC, partition)
       for (const { value, offset } of yield* readPartition(
         client,
@@ -119,11 +150,7 @@ export class Bank {
         this.#readTo[partition]!,
         end
       )) {
-        const entry = Buffer.from(value!).toString()
-        if (seen.has(entry)) {
-          return yield* Effect.die(new BrokenPromise(`${entry} is booked twice, again at ${partition}/${offset}`))
-        }
-        seen.add(entry)
+        this.#books.read({ partition, value: Buffer.from(value!).toString() }, offset)
       }
       this.#readTo[partition] = end
     }
@@ -132,6 +159,8 @@ export class Bank {
   /** Throws with a sentence that names the first broken promise. */
   async verify(): Promise<void> {
     const { input: topic, inputs } = this.#options
+    // A successor ends what the last teller has left open.
+    for (let input = 0; input < inputs; input++) await Effect.runPromise(Effect.scoped(this.#begin(input)))
     await this.#withClient((client) => this.#readOn(client))
     const offsets = await this.#withClient((client) => groupOffsets(client, GROUP))
     let expected = 0
@@ -139,19 +168,17 @@ export class Bank {
       const position = offsets.find((one) => one.topic === topic && one.partition === input)?.offset ?? 0
       const orders = await this.#withClient((client) => readPartition(client, topic, input, 0, position))
       for (const { offset } of orders) {
-        for (const { partition, value } of sidesOf(input, offset)) {
+        for (const { value } of sidesOf(input, offset)) {
           expected++
-          if (!this.#seen[partition]!.has(value)) {
+          if (!this.#books.booked.has(value)) {
             throw new BrokenPromise(`the bank has read ${topic}-${input} to ${position}, and ${value} is not booked`)
           }
         }
       }
     }
-    const booked = this.#seen.reduce((sum, { size }) => sum + size, 0)
+    const booked = this.#books.booked.size
     if (booked !== expected) {
       throw new BrokenPromise(`${booked} entries are booked, and the orders that were read are worth ${expected}`)
     }
   }
 }
-
-export class BrokenPromise extends Error {}

@@ -87,8 +87,7 @@ export class Teller {
     next: number,
     committed: boolean
   ) {
-    for (const [partition, some] of Map.groupBy(entries, (entry) => entry.partition))
-      yield* this.#write(partition, some)
+    yield* this.enter(entries)
     yield* this.#commitPosition(next)
     const ending = { transactionalId: this.#id, ...this.#producer, committed }
     const ended = yield* this.#client.atCoordinator(
@@ -100,6 +99,12 @@ export class Teller {
     this.#goOnAs(ended)
     if (committed) this.position = next
   })
+
+  /** Writes them in the open transaction, or begins one. */
+  enter(entries: ReadonlyArray<Entry>): Effect.Effect<void, ClientError> {
+    const byPartition = Map.groupBy(entries, (entry) => entry.partition)
+    return Effect.forEach(byPartition, ([partition, some]) => this.#write(partition, some), { discard: true })
+  }
 
   #write(partition: number, entries: ReadonlyArray<Entry>): Effect.Effect<void, ClientError> {
     const baseSequence = this.#sequences.get(partition) ?? 0

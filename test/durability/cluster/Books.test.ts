@@ -1,0 +1,24 @@
+import { expect, it } from "vitest"
+import { Books, sidesOf, VOID } from "./Books.ts"
+import type { Entry } from "./Teller.ts"
+
+// Both orders go from partition 1 to partition 2.
+const [taken, given] = sidesOf(0, 1) as [Entry, Entry]
+const [takenLater, givenLater] = sidesOf(0, 7) as [Entry, Entry]
+
+const reading = (entries: ReadonlyArray<Entry>) => () => {
+  const books = new Books()
+  for (const [offset, entry] of entries.entries()) books.read(entry, offset)
+}
+
+it("lets one partition be read ahead of another", () => {
+  expect(reading([taken, takenLater, given, givenLater, ...sidesOf(0, 8)])).not.toThrow()
+})
+
+it.each([
+  ["0:1:+ is left out", [taken, givenLater]],
+  ["0:1:- is left out", [takenLater, given]],
+  ["booked twice", [taken, given, taken]],
+  ["behind a later order", [takenLater, taken]],
+  ["nobody has committed", [{ partition: 0, value: VOID }]]
+])("finds at once: %s", (words, entries) => expect(reading(entries)).toThrow(words))
