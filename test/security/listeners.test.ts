@@ -3,14 +3,18 @@
  * load balancer, which no client can use.
  */
 import { execFile, spawnSync } from "node:child_process"
+import { readFileSync } from "node:fs"
 import { promisify } from "node:util"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { connect } from "@chronik-effect/server/client/kafka/Connection.ts"
 import { startBroker } from "chronik-effect/testing"
+import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
-import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { startCluster } from "../../packages/server/src/Cluster.ts"
 import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
-import { freePort } from "../support/BrokerProcess.ts"
+import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 
 const kcatIsMissing = spawnSync("kcat", ["-V"]).error !== undefined
 
@@ -82,4 +86,28 @@ it("doctor finds two brokers that send their clients to one address", async () =
   } finally {
     await Promise.all(nodes.map((node) => node.close()))
   }
+})
+
+it.each([
+  ["Compose", ["kafka:9092", "localhost:29092"]],
+  ["Kubernetes", ["kafka:9092", "machine.example.com:30092"]]
+])("the listeners of the example for %s tell the addresses that it promises", async (title, promised) => {
+  const page = readFileSync(new URL("../../docs/listeners.md", import.meta.url), "utf8")
+  const example = page.split("\n## ").find((section) => section.startsWith(title))!
+  const host = "127.0.0.1"
+  const ports = [await freePort(), await freePort()]
+  const flags = example
+    .match(/--listener[ =]\S+/g)!
+    .flatMap((flag, i) => flag.replace(/0\.0\.0\.0:\d+/, `${host}:${ports[i]}`).split(" "))
+  const node = new BrokerProcess(ports[0]!, temporaryDirectory(), flags, undefined, false)
+  onTestFinished(() => node.dispose())
+  await node.start()
+  // No whole client: it would go to the addresses that it is told.
+  const told = Effect.forEach(ports, (port) =>
+    connect({ host, port, clientId: "test", timeoutMs: 10_000 }).pipe(
+      Effect.flatMap((connection) => connection.request(MetadataApi, { topics: [] })),
+      Effect.map(({ brokers }) => `${brokers[0]!.host}:${brokers[0]!.port}`)
+    )
+  )
+  expect(await Effect.runPromise(Effect.scoped(told))).toEqual(promised)
 })
