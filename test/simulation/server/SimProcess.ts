@@ -10,6 +10,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Runtime } from "@chronik-effect/server/io/Runtime.ts"
+import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Clock, Context, Duration, Effect, Random, Scheduler, Supervisor } from "effect"
 import type { Kernel } from "../kernel/Kernel.ts"
 import { NodeClock } from "../kernel/NodeClock.ts"
@@ -24,7 +25,7 @@ const TIMER_MS_MIN = 1
 
 const STACK_LINES = 80
 /** Costs many times what a run does: `FIBER_ORIGINS=1` for a seed that leaves fibers behind. */
-const ORIGINS = process.env["FIBER_ORIGINS"] !== undefined
+const ORIGINS = process.env.FIBER_ORIGINS !== undefined
 
 let running: SimProcess | undefined
 /** Whose callbacks have run since somebody asked. */
@@ -190,6 +191,8 @@ export class SimProcess {
   /** What every fiber of this process has: its clock, its chance, its loop, and a count of itself. */
   readonly context: Context.Context<never> = Context.empty().pipe(
     Context.add(Clock.Clock, this.#effectClock()),
+    // In the shared one a client that has died would keep its whole world in memory.
+    Context.add(Fibers, new FiberRegistry()),
     Context.add(Random.Random, {
       nextIntUnsafe: () =>
         Math.floor(this.random.fraction() * (Number.MAX_SAFE_INTEGER - Number.MIN_SAFE_INTEGER + 1)) +
