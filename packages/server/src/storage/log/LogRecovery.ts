@@ -176,7 +176,8 @@ export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent |
     } else if (kind === FrameKind.Hosted) {
       streams.set(stream, visitHosted(recovered, payload, at, length))
     } else visitControl(recovered, kind, payload, at, length, fresh)
-    if (fresh) uncoveredAddress = Math.min(uncoveredAddress, address)
+    // A cut takes back what the checkpoint says of files, also an old one: it must not go before another checkpoint is there.
+    if (fresh || kind === FrameKind.Truncate) uncoveredAddress = Math.min(uncoveredAddress, address)
   })
   for (const stream of streams.values()) {
     stream.clean = undefined

@@ -45,6 +45,8 @@ import { Unsettled } from "./Unsettled.ts"
 export const CARRIED_BYTES_MAX = 64 * 1024
 /** Part of a segment that carried frames may fill. */
 const CARRIED_SHARE = 1 / 8
+/** Of a segment: so much of backlogs is copied before the segments, for which producers may wait, have their turn again. */
+const BACKLOG_SHARE = 1 / 4
 /** Each holds two pooled buffers and at most one thread of the pool, which has four unless somebody asks for more: two are left to the log's own syncs. */
 const PARTITIONS_AT_ONCE = 2
 
@@ -184,6 +186,8 @@ const settleAll = Effect.fnUntraced(function* (
   lateness: Lateness
 ) {
   while (true) {
+    // No segment is in hand: what is copied now makes no room for producers.
+    parts.bytes = 0
     for (let request = requests.shift(); request !== undefined; request = requests.shift()) {
       yield* settleRequested(parts, request)
     }
@@ -304,7 +308,9 @@ const settleRequested = (parts: Parts, { store, endOffset, done }: SettleRequest
     .pipe(Effect.ensuring(Effect.sync(() => Deferred.doneUnsafe(done, Exit.void))))
 
 const settleBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<PartitionStore>) {
+  const enough = parts.stats.settledBytes + parts.wal.segmentBytes * BACKLOG_SHARE
   for (const store of [...backlogs]) {
+    if (parts.stats.settledBytes >= enough) return
     // A replica may know of more that is committed than its own disk has.
     const { logEndOffset, version } = store
     yield* parts.wal.flushed

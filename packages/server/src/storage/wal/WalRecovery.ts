@@ -196,14 +196,17 @@ function makeHead(
 ): WalSegmentFile {
   const path = disk.join(directory, liveName(sequence))
   const recycled = free.pop()
-  if (recycled !== undefined) {
-    disk.rename(recycled.path, path)
-    return enlist(recycled, sequence, path, segmentBytes)
-  }
-  const head = createSegment(disk, sequence, path, segmentBytes)
+  if (recycled !== undefined) disk.rename(recycled.path, path)
+  const head =
+    recycled === undefined
+      ? createSegment(disk, sequence, path, segmentBytes)
+      : enlist(recycled, sequence, path, segmentBytes)
+  // A start writes before the maintainer begins, and a crash may have left a spare without any of its zeroes.
   const length = Math.min(SLICE_BYTES, segmentBytes)
-  head.file.allocate(0, length)
-  head.filled = length
+  if (head.filled < length) {
+    head.file.allocate(head.filled, length - head.filled)
+    head.filled = length
+  }
   return head
 }
 

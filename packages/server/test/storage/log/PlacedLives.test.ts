@@ -1,0 +1,158 @@
+/**
+ * Small and large batches over several lives, each ended by a crash at a random operation of the disk: what one start leaves half done
+ * is what the next one finds.
+ */
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { liveName } from "@chronik-effect/server/storage/wal/WalSegments.ts"
+import { Effect, Logger } from "effect"
+import { expect, it } from "vitest"
+import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import {
+  appendWaiting,
+  DATA,
+  ModelLog,
+  makeBatch,
+  openStream,
+  readAll,
+  start,
+  type World
+} from "./PartitionStoreWorld.ts"
+
+/** `SEEDS=500` for a longer hunt. */
+const SEEDS = Number(process.env.SEEDS ?? 8)
+const LIVES = 4
+/** Of a life: each is started, and the next life goes on with one of them. */
+const CRASHES = 6
+const OPTIONS = { placedBytesMin: 10_000 }
+/** Batches and the bytes of each: more small ones than a large one takes along, more than a segment, and a few. */
+const BACKLOG = [260, 10] as const
+const LARGE = [18, 20_000] as const
+const RUNS = [
+  [],
+  [BACKLOG, LARGE],
+  [BACKLOG, LARGE],
+  [LARGE],
+  [
+    [40, 5_000],
+    [2, 20_000]
+  ]
+] as const
+
+interface Crash {
+  readonly disk: DiskFaulty
+  readonly durableEnd: number
+}
+
+/** Opens the log and holds it against the model. Answers where it ends. */
+const verified = Effect.fnUntraced(function* (world: World, model: ModelLog, durableEnd: number) {
+  const store = openStream(world, 1)
+  const end = store.logEndOffset
+  expect(end).toBeGreaterThanOrEqual(durableEnd)
+  const expected = Buffer.concat(model.batches.filter((batch) => batch.end <= end).map(({ bytes }) => bytes))
+  expect(Buffer.compare(yield* readAll(store, 0, end, 1e6), expected)).toBe(0)
+  if (end > 0) expect([...store.producers.entries()][0]?.lastSequence).toBe(end - 1)
+  return end
+})
+
+const survives = Effect.fnUntraced(function* ({ disk, durableEnd }: Crash, model: ModelLog) {
+  const world = yield* start(disk.service, OPTIONS)
+  yield* verified(world, model, durableEnd)
+  yield* world.close
+})
+
+const append = Effect.fnUntraced(function* (world: World, model: ModelLog, bytes: number) {
+  const batch = makeBatch({ records: 1, bytes, producer: { id: 7, epoch: 0, sequence: model.end } })
+  model.add(yield* appendWaiting(world, world.stores.find(1)!, batch))
+})
+
+const live = Effect.fnUntraced(function* ({ disk, durableEnd }: Crash, model: ModelLog, random: Prng) {
+  const world = yield* start(disk.service, OPTIONS)
+  let durable = yield* verified(world, model, durableEnd)
+  model.truncateTo(durable)
+  const other = openStream(world, 2)
+  const crashes: Array<Crash> = []
+  let operations = 0
+  const settleAndCrash = () => {
+    world.settler.begin()
+    disk.onOperation = () => {
+      // Each operation has the same chance to be among them.
+      const place = operations++ < CRASHES ? crashes.length : random.below(operations)
+      if (place < CRASHES) crashes[place] = { disk: disk.image(random.uint32()), durableEnd: durable }
+    }
+  }
+  if (random.chance(0.4)) settleAndCrash()
+  for (const [count, bytes] of random.pick(RUNS)) {
+    for (let i = 0; i < count; i++) {
+      yield* append(world, model, bytes)
+      if (i < count - 1 && !random.chance(bytes / 40_000)) continue
+      yield* world.wal.flushed
+      durable = model.end
+    }
+  }
+  // Segments are recycled only by a log that is written to.
+  for (let i = 0; i < 4; i++) {
+    if (i === 3) settleAndCrash()
+    yield* appendWaiting(world, other, makeBatch({ records: 1, bytes: 100 }))
+    yield* world.wal.flushed
+  }
+  yield* world.settler.idle
+  disk.onOperation = () => {}
+  yield* world.close
+  return crashes
+})
+
+const lives = Effect.fnUntraced(function* (seed: number) {
+  const random = new Prng(seed)
+  const model = new ModelLog()
+  let next: Crash = { disk: new DiskFaulty(seed), durableEnd: 0 }
+  for (let life = 0; life < LIVES; life++) {
+    const crashes = yield* live(next, model, random)
+    next = random.pick(crashes)
+    for (const crash of crashes) if (crash !== next) yield* survives(crash, model)
+  }
+})
+
+it("a start that cuts files back below the checkpoint leaves a new one before the reason for the cut is recycled", () =>
+  Effect.runPromise(
+    Effect.gen(function* () {
+      const model = new ModelLog()
+      const first = new DiskFaulty(1)
+      const world = yield* start(first.service, OPTIONS)
+      const store = openStream(world, 1)
+      for (const [count, bytes] of [BACKLOG, LARGE]) for (let i = 0; i < count; i++) yield* append(world, model, bytes)
+      yield* world.wal.flushed
+      const images: Array<DiskFaulty> = []
+      world.settler.dependent("crash", () => Effect.sync(() => void images.push(first.image(1))))
+      world.settler.begin()
+      yield* world.settler.settleNow(store, model.end)
+      yield* world.settler.idle
+      yield* world.close
+      // The checkpoint knows all of it in files, and the first segment is still there.
+      const second = images.splice(0)[0]!
+      const again = yield* start(second.service, OPTIONS)
+      yield* verified(again, model, model.end)
+      yield* appendWaiting(again, openStream(again, 2), makeBatch({ records: 1, bytes: 100 }))
+      yield* again.wal.flushed
+      second.onOperation = () => void images.push(second.image(images.length))
+      again.settler.begin()
+      yield* again.settler.idle
+      yield* again.close
+      for (const disk of images) yield* survives({ disk, durableEnd: model.end }, model)
+    }).pipe(Effect.provide(Logger.layer([])))
+  ))
+
+it("a start has room for its own frames where a crash has left a spare segment empty", () =>
+  Effect.runPromise(
+    Effect.gen(function* () {
+      const { service } = new DiskFaulty(1)
+      service.makeDirectory(`${DATA}/wal`)
+      service.open(`${DATA}/wal/${liveName(0)}`, "create").close()
+      const world = yield* start(service, OPTIONS)
+      expect(openStream(world, 1).noteEnd()).toBeGreaterThanOrEqual(0)
+      yield* world.close
+    })
+  ))
+
+it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("nothing durable is lost in the lives of seed %i", (seed) =>
+  Effect.runPromise(Effect.provide(lives(seed), Logger.layer([])))
+)
