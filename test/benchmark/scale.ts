@@ -140,6 +140,7 @@ const failOver = (hosting: Hosting<never, Shell>): void => {
         hosting.pump()
         return replayed
       })
+      while (applying.run(() => hosting.pump()));
       deciding.run(() => {
         controller.applied(nowMs, image, delta)
         controller.commandEnded(nowMs, ticket, result)
@@ -182,7 +183,7 @@ say(
 const hosting = hostingOf()
 const starting = new Stopwatch()
 starting.run(() => hosting.restored(image))
-hosting.pump()
+while (hosting.pump());
 sayTime(`a node makes its ${hosting.hosted.size.toLocaleString("en")} replicas`, starting)
 const reporting = new Stopwatch()
 const told = (): { readonly reports: number; readonly bytes: number } => {

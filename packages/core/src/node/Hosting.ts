@@ -9,7 +9,7 @@
  * again, and a removal that was undone later must not drop the log, nor an old creation bring back one that was dropped.
  *
  * **Driving it** hand in inputs in their order (`applied`, `receive`, `durable`, …), then call `pump`: it handles what the
- * machines have said and sends what can be sent, until nothing is left. One timer for `nextDeadline`, which calls `tick`.
+ * machines have said and sends what can be sent, in slices. One timer for `nextDeadline`, which calls `tick` and `pump`.
  */
 import { assert } from "../base/Assert.ts"
 import { DeadlineHeap } from "../base/DeadlineHeap.ts"
@@ -55,6 +55,9 @@ export interface HostingPorts<D, S extends ReplicaShell<D>> {
   readonly minInSync: (topic: TopicImage) => number
 }
 
+/** Frames without records that a peer is sent in one `pump`: when a node dies or comes back, every leader has a question for it. */
+export const QUESTIONS_MAX = 256
+
 export const partitionKey = (topicId: string, partition: number): string => `${topicId}/${partition}`
 
 /** A fence changes the in-sync sets of thousands of partitions, which is no news to their replicas. */
@@ -83,6 +86,8 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   readonly #dropped = new Set<string>()
   #events: Array<readonly [Replica<D>, ReplicaEvent, epoch: number]> = []
   readonly #sendable = new Map<number, Set<HostedReplica<D, S>>>()
+  /** By peer, in the last `pump`. */
+  readonly #questions = new Map<number, number>()
   readonly #flights = new Flights<HostedReplica<D, S>>(({ replica }, peer, end) => replica.isAwaited(peer, end))
   readonly #promises = new Map<string, Array<{ readonly epoch: number; readonly reply: PromiseReply }>>()
   readonly #early: EarlyFrames<D>
@@ -241,6 +246,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** Handles the events and sends what may be sent now. True when there was something. */
   pump(): boolean {
     let any = this.#events.length > 0
+    if (this.#questions.size > 0) this.#questions.clear()
     this.handleEvents()
     while (this.#sendAll()) {
       any = true
@@ -312,12 +318,19 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   #sendAll(): boolean {
     let any = false
     for (const [peer, replicas] of this.#sendable) {
-      if (!this.#flights.mayLeave(this.#host.nowMs(), peer)) continue
+      if (this.#wasAskedEnough(peer) || !this.#flights.mayLeave(this.#host.nowMs(), peer)) continue
       this.#sendable.delete(peer)
       any = true
-      for (const hosted of replicas) this.#sendTo(hosted, peer)
+      for (const hosted of replicas) {
+        if (this.#wasAskedEnough(peer)) this.sendable(hosted, peer)
+        else this.#sendTo(hosted, peer)
+      }
     }
     return any
+  }
+
+  #wasAskedEnough(peer: number): boolean {
+    return (this.#questions.get(peer) ?? 0) >= QUESTIONS_MAX
   }
 
   #sendTo(hosted: HostedReplica<D, S>, peer: number): void {
@@ -334,6 +347,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
       const frame = replica.confirmSend(nowMs, plan, end, read.bytes, read.batches, startState)
       if (frame === undefined) return read.release?.()
       if (read.batches.length > 0) this.#flights.sent(peer, hosted, frame.end)
+      else this.#questions.set(peer, (this.#questions.get(peer) ?? 0) + 1)
       this.send(replica, frame, read.release)
     }
   }
@@ -392,9 +406,11 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   }
 
   disconnected(node: number): void {
+    const nowMs = this.#host.nowMs()
     for (const hosted of this.hosted.values()) {
+      if (hosted.replica.role !== "leader") continue
       this.#touched.add(hosted)
-      hosted.replica.disconnected(this.#host.nowMs(), node)
+      hosted.replica.disconnected(nowMs, node)
     }
   }
 
@@ -422,7 +438,9 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   nextDeadline(): number {
     this.#followDeadlines()
     let deadline = this.#deadlines.nextDeadline()
-    for (const peer of this.#sendable.keys()) deadline = Math.min(deadline, this.#flights.leavesAtMs(peer))
+    for (const peer of this.#sendable.keys()) {
+      deadline = Math.min(deadline, this.#wasAskedEnough(peer) ? this.#host.nowMs() : this.#flights.leavesAtMs(peer))
+    }
     return deadline
   }
 

@@ -1,0 +1,66 @@
+import { expect, it } from "vitest"
+import type { Command } from "../../src/metadata/Command.ts"
+import { emptyImage } from "../../src/metadata/MetadataImage.ts"
+import { replay } from "../../src/metadata/Replay.ts"
+import type { ReplicaShell } from "../../src/node/HostedReplica.ts"
+import { Hosting, QUESTIONS_MAX } from "../../src/node/Hosting.ts"
+import { defaultReplicaOptions } from "../../src/replication/Assignment.ts"
+
+const PARTITIONS = 2 * QUESTIONS_MAX + 10
+const nobody = (): void => {}
+
+const EMPTY_LOG: ReplicaShell<never> = {
+  tailOffset: () => 0,
+  read: () => ({ batches: [], bytes: 0 }),
+  startState: () => undefined,
+  write: nobody,
+  committed: nobody,
+  leads: nobody,
+  epochCommitted: nobody,
+  leftEpoch: nobody,
+  confirmed: nobody,
+  dropped: nobody
+}
+
+/** Node 1, which leads all partitions; `ask`: it sends node 2 a frame of that one. */
+const leaderOfAll = (ask: (partition: number) => void) => {
+  const partitions = Array.from({ length: PARTITIONS }, () => ({ replicas: [1, 2], isr: [1, 2], leader: 1 }))
+  const commands: ReadonlyArray<Command> = [
+    { _tag: "RegisterNode", nodeId: 1, incarnation: 1, directoryId: "d1", endpoints: [], rack: null },
+    { _tag: "RegisterNode", nodeId: 2, incarnation: 1, directoryId: "d2", endpoints: [], rack: null },
+    { _tag: "CreateTopic", name: "t", topicId: "t".repeat(22), internal: false, partitions, configs: [] }
+  ]
+  const image = commands.reduce((before, command) => replay(before, command, before.offset + 1).image, emptyImage("c"))
+  const markers = [{ epoch: 0, offset: 0, unclean: false }]
+  const recovered = { markers, logStartOffset: 0, logEndOffset: 0, highWatermark: 0, promised: 0 }
+  const hosting = new Hosting<never, ReplicaShell<never>>(
+    { node: 1, directoryId: "d1", incarnation: 1, nowMs: () => 0, tell: nobody, cover: nobody },
+    defaultReplicaOptions,
+    {
+      open: () => ({ shell: EMPTY_LOG, recovered }),
+      opened: nobody,
+      since: () => 0,
+      began: nobody,
+      ended: nobody,
+      send: ({ partition }) => ask(partition),
+      minInSync: () => 1
+    },
+    image
+  )
+  hosting.restored(image)
+  return hosting
+}
+
+it("many leaders ask a peer in slices, each due at once, until all have asked", () => {
+  const asked = new Set<number>()
+  const hosting = leaderOfAll((partition) => asked.add(partition))
+  const slices = Array.from({ length: 3 }, () => {
+    hosting.pump()
+    return [asked.size, hosting.nextDeadline()]
+  })
+  expect(slices).toEqual([
+    [QUESTIONS_MAX, 0],
+    [2 * QUESTIONS_MAX, 0],
+    [PARTITIONS, defaultReplicaOptions.retryMs]
+  ])
+})
