@@ -20,6 +20,15 @@ export interface FoundOffset {
   readonly offset: number
 }
 
+export class UnexplainedOffset extends Error {
+  readonly found: FoundOffset
+
+  constructor(found: FoundOffset, last: string) {
+    super(`${found.group} is at offset ${found.offset} of partition ${found.partition}; its last commits are ${last}`)
+    this.found = found
+  }
+}
+
 export class CommitHistory {
   acknowledged = 0
   readonly #commits = new Map<string, ReadonlyArray<Commit>>()
@@ -63,7 +72,7 @@ export class CommitHistory {
       const never = offset === -1 && commits.every(({ outcome }) => outcome !== "acknowledged")
       if (!never && !commits.some((commit) => commit.offset === offset)) {
         const last = commits.map((commit) => `${commit.offset} (${commit.outcome})`).join(", ")
-        throw new Error(`${group} is at offset ${offset} of partition ${partition}; its last commits are ${last}`)
+        throw new UnexplainedOffset({ group, partition, offset }, last)
       }
       this.#forget(key)
     }

@@ -29,7 +29,7 @@ const GROUP_EVENTS = [
 ] as const
 
 export interface MemberEvents {
-  /** Runs `commit`, which succeeds when the broker has acknowledged it: with `false`, when it may have left after the partition's next owner's. */
+  /** Runs `commit`, which succeeds when the broker has acknowledged it. */
   readonly committing: (
     groupId: string,
     partition: number,
@@ -223,7 +223,6 @@ type Messages = Awaited<ReturnType<Consumer["consume"]>>
 
 const consumeAll = async ({ groupId, events }: MemberParts, consumer: Consumer, stream: Messages): Promise<void> => {
   const committedAt = new Map<number, number>()
-  const last = new Map<number, { readonly generationId: number; readonly offset: number }>()
   for await (const message of stream) {
     const { partition } = message
     // The client keeps what it had fetched when its partitions are given to somebody else, and would commit it after that one.
@@ -233,15 +232,7 @@ const consumeAll = async ({ groupId, events }: MemberParts, consumer: Consumer, 
     if (performance.now() - (committedAt.get(partition) ?? 0) < COMMIT_EVERY_MS) continue
     committedAt.set(partition, performance.now())
     const offset = Number(message.offset) + 1
-    // A fetch that was under way when it joined again may be answered before the one from what the group had committed.
-    const before = last.get(partition)
-    const goesBack = before?.generationId === generationId && offset < before.offset
-    last.set(partition, { generationId, offset })
-    await events.committing(groupId, partition, offset, async () => {
-      // It waits for the end of a rebalance, too.
-      await message.commit()
-      return !goesBack && generationId === consumer.generationId
-    })
+    await events.committing(groupId, partition, offset, async () => message.commit())
   }
 }
 

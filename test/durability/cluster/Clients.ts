@@ -9,6 +9,7 @@ import { groupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Producer, stringSerializers } from "@platformatic/kafka"
 import { Effect } from "effect"
+import { CommitHistory, type FoundOffset, UnexplainedOffset } from "../CommitHistory.ts"
 import { type GroupMember, kafkaJsMember, type MemberEvents, platformaticMember } from "../GroupMembers.ts"
 import { readPartition } from "../readPartition.ts"
 import { commitsOf } from "./Commits.ts"
@@ -123,16 +124,13 @@ export class Clients {
   }
 }
 
-/** Per group and partition: what must be there at least, by the commits that were acknowledged, and when there was the last one. */
-interface Progress {
-  offset: number
-  atMs: number
-}
-
 class Groups implements MemberEvents {
   commits = 0
   readonly #bootstrap: string
-  readonly #progress = new Map<string, Progress>()
+  /** Not the greatest offset counts: a client may go back by itself. */
+  readonly #history = new CommitHistory()
+  /** By group and partition. */
+  readonly #committedMs = new Map<string, number>()
   #members: ReadonlyArray<GroupMember> = []
 
   constructor(bootstrap: string) {
@@ -152,14 +150,9 @@ class Groups implements MemberEvents {
   }
 
   readonly committing: MemberEvents["committing"] = async (groupId, partition, offset, commit) => {
-    const isInOrder = (await commit()) !== false
+    await this.#history.commit(groupId, partition, offset, commit)
     this.commits++
-    const key = `${groupId}/${partition}`
-    const known = this.#progress.get(key)?.offset ?? offset
-    this.#progress.set(key, {
-      offset: isInOrder ? Math.max(offset, known) : Math.min(offset, known),
-      atMs: performance.now()
-    })
+    this.#committedMs.set(`${groupId}/${partition}`, performance.now())
   }
 
   async flows(deadlineMs: number): Promise<void> {
@@ -168,7 +161,7 @@ class Groups implements MemberEvents {
       Array.from({ length: CLIENTS_PARTITIONS }, (_, partition) => `${group}/${partition}`)
     )
     for (;;) {
-      const silent = keys.filter((key) => (this.#progress.get(key)?.atMs ?? 0) <= since)
+      const silent = keys.filter((key) => (this.#committedMs.get(key) ?? 0) <= since)
       if (silent.length === 0) return
       if (performance.now() - since > deadlineMs) {
         const logs = Object.keys(GROUPS).filter((group) => silent.some((key) => key.startsWith(group)))
@@ -189,7 +182,18 @@ class Groups implements MemberEvents {
 
   /** What was acknowledged before the question is there. */
   async check(): Promise<void> {
-    const known = new Map([...this.#progress].map(([key, { offset }]) => [key, offset]))
+    try {
+      await this.#history.check(() => this.#offsets())
+    } catch (error) {
+      if (!(error instanceof UnexplainedOffset)) throw error
+      const { group, partition } = error.found
+      throw new Error(
+        `${error.message}. Its log:\n${await commitsOf(this.#bootstrap, group, partition)}\n${this.#logsOf(group)}`
+      )
+    }
+  }
+
+  async #offsets(): Promise<ReadonlyArray<FoundOffset>> {
     const found = await Effect.runPromise(
       Effect.scoped(
         Effect.gen({ self: this }, function* () {
@@ -200,17 +204,12 @@ class Groups implements MemberEvents {
         })
       )
     )
-    for (const [group, offsets] of found) {
-      for (let partition = 0; partition < CLIENTS_PARTITIONS; partition++) {
-        const acknowledged = known.get(`${group}/${partition}`)
-        const there = offsets.find((one) => one.partition === partition)?.offset ?? -1
-        if (acknowledged !== undefined && there < acknowledged) {
-          const log = `${await commitsOf(this.#bootstrap, group, partition)}\n${this.#logsOf(group)}`
-          throw new Error(
-            `${group} had committed ${acknowledged} of partition ${partition}, and is at ${there}. Its log:\n${log}`
-          )
-        }
-      }
-    }
+    return found.flatMap(([group, offsets]) =>
+      Array.from({ length: CLIENTS_PARTITIONS }, (_, partition) => ({
+        group,
+        partition,
+        offset: offsets.find((one) => one.partition === partition)?.offset ?? -1
+      }))
+    )
   }
 }
