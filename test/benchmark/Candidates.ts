@@ -110,8 +110,8 @@ async function up(
 }
 
 /** So that old segments go while the benchmark runs: the same for both brokers. */
-const RETENTION = ["log.retention.check.interval.ms=1000", "log.segment.delete.delay.ms=500"]
-export const KAFKA_RETENTION = [...RETENTION, "log.initial.task.delay.ms=1000"]
+export const RETENTION_CONFIGS = ["log.retention.check.interval.ms=1000", "log.segment.delete.delay.ms=500"]
+export const KAFKA_RETENTION = [...RETENTION_CONFIGS, "log.initial.task.delay.ms=1000"]
 
 export const serveArgs = (folder: string, port: number): ReadonlyArray<string> => [
   "serve",
@@ -119,7 +119,7 @@ export const serveArgs = (folder: string, port: number): ReadonlyArray<string> =
   String(port),
   "--data-dir",
   join(folder, "data"),
-  ...RETENTION.flatMap((config) => ["--set", config]),
+  ...RETENTION_CONFIGS.flatMap((config) => ["--set", config]),
   "--log-level",
   "warn"
 ]

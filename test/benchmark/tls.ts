@@ -20,7 +20,7 @@ import { Effect } from "effect"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
 import { renderTable } from "../../packages/cli/src/render/table.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { KAFKA_RETENTION } from "./Candidates.ts"
+import { KAFKA_RETENTION, RETENTION_CONFIGS } from "./Candidates.ts"
 import { examine, PATHS, processorMs } from "./Machine.ts"
 
 const HOST = "127.0.0.1"
@@ -55,7 +55,7 @@ const tlsOf = (folder: string) => [
 const startOurs = Effect.fnUntraced(function* (folder: string) {
   const ports = yield* twoPorts
   const file = join(folder, "ours.properties")
-  const settings = [`listeners=${listenersOf(ports)}`, "log.retention.check.interval.ms=1000", ...tlsOf(folder)]
+  const settings = [`listeners=${listenersOf(ports)}`, ...RETENTION_CONFIGS, ...tlsOf(folder)]
   writeFileSync(file, settings.join("\n"))
   const broker = new BrokerProcess(ports.plain, join(folder, "ours"), ["--config", file], PATHS.bundle, false)
   yield* Effect.addFinalizer(() => Effect.promise(() => broker.end()))

@@ -1,17 +1,21 @@
 /**
  * Transactions a second, and how long a reader of committed records waits for one: against a broker of its own, or any other.
  *
- *   npm run bench:transactions -- [--bootstrap HOST:PORT] [--seconds 5]
+ *   npm run bench:transactions -- [--bootstrap HOST:PORT] [--kafka] [--rounds 1] [--seconds 5]
+ *
+ * `--kafka` starts Apache Kafka beside it, and the two take turns.
  *
  * Each producer writes one record of 100 bytes to a partition of its own and commits, again and again. The reader has a fetch open when
  * the transaction begins; its time is measured from there, and beside it that of a record without a transaction.
  */
+import { rmSync } from "node:fs"
 import { parseArgs } from "node:util"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { batchOf, createTopic, fetchOne, latestOffset, produce, type Topic } from "../badinput/Requests.ts"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { type Candidate, startKafka } from "./Candidates.ts"
 
 const PRODUCERS = [1, 16, 64]
 const VALUE = "x".repeat(90)
@@ -98,20 +102,45 @@ const delays = async (host: string, port: number, isolationLevel: 0 | 1): Promis
   return ascending(times.slice(READS / 10))
 }
 
-const { values } = parseArgs({ options: { bootstrap: { type: "string" }, seconds: { type: "string", default: "5" } } })
-const own = values.bootstrap === undefined ? new BrokerProcess(await freePort(), temporaryDirectory()) : undefined
-await own?.start()
-try {
-  const [host = "", port = ""] = (values.bootstrap ?? own!.bootstrap).split(":")
+const { values } = parseArgs({
+  options: {
+    bootstrap: { type: "string" },
+    kafka: { type: "boolean", default: false },
+    rounds: { type: "string", default: "1" },
+    seconds: { type: "string", default: "5" }
+  }
+})
+
+const round = async (
+  brokers: ReadonlyArray<{ readonly name: string; readonly host: string; readonly port: number }>
+) => {
   for (const producers of PRODUCERS) {
-    const { perSecond, p50, p99 } = await throughput(host, Number(port), producers, Number(values.seconds))
-    console.log(`${producers} producers: ${perSecond} transactions/s, p50 ${p50} ms, p99 ${p99} ms`)
+    for (const { name, host, port } of brokers) {
+      const { perSecond, p50, p99 } = await throughput(host, port, producers, Number(values.seconds))
+      console.log(`${name}, ${producers} producers: ${perSecond} transactions/s, p50 ${p50} ms, p99 ${p99} ms`)
+    }
   }
   for (const level of [0, 1] as const) {
-    const times = await delays(host, Number(port), level)
-    const what = level === 0 ? "a record, read at once" : "a transaction, read when committed"
-    console.log(`${what}: p50 ${at(times, 0.5)} ms, p99 ${at(times, 0.99)} ms`)
+    for (const { name, host, port } of brokers) {
+      const times = await delays(host, port, level)
+      const what = level === 0 ? "a record, read at once" : "a transaction, read when committed"
+      console.log(`${name}, ${what}: p50 ${at(times, 0.5)} ms, p99 ${at(times, 0.99)} ms`)
+    }
   }
+}
+
+const own = values.bootstrap === undefined ? new BrokerProcess(await freePort(), temporaryDirectory()) : undefined
+await own?.start()
+const kafkaFolder = temporaryDirectory()
+let kafka: Candidate | undefined
+try {
+  if (values.kafka) kafka = await startKafka(kafkaFolder, await freePort())
+  const [host = "", port = ""] = (values.bootstrap ?? own!.bootstrap).split(":")
+  const brokers = [{ name: values.bootstrap ?? "ours", host, port: Number(port) }]
+  if (kafka !== undefined) brokers.push({ name: kafka.name, host: "127.0.0.1", port: kafka.port })
+  for (let i = 0; i < Number(values.rounds); i++) await round(brokers)
 } finally {
+  await kafka?.stop()
   await own?.dispose()
+  rmSync(kafkaFolder, { recursive: true, force: true })
 }
