@@ -39,6 +39,7 @@ import {
 import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
 import type { Effect } from "effect"
 import { type ColdRead, Read, readCold, readInto, replayProducers } from "./PartitionStoreRead.ts"
+import { rewindSnapshots } from "./PartitionStoreSnapshots.ts"
 import { maxTimestampOf, offsetForTimestamp, type TimestampedOffset } from "./PartitionStoreTime.ts"
 import { NOT_PLACED, type PlacedBounds, place } from "./PlacedBatches.ts"
 import type { Segments } from "./Segments.ts"
@@ -321,6 +322,7 @@ export class PartitionStore {
     this.#checkpointedOffset = Math.min(this.#checkpointedOffset, end)
     // A producer that lost all of its remembered batches has older ones only in the log.
     if (!this.producers.truncateTo(end)) replayProducers(this)
+    rewindSnapshots(this)
     return true
   }
 

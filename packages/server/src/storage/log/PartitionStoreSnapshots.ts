@@ -83,6 +83,8 @@ interface Piece {
 /** A snapshot on its way to its file: the transactions, the tables one after the other, then the header. */
 class SnapshotWrite {
   readonly file: DiskFile
+  /** Of the state, when this began. */
+  readonly rewinds: number
   readonly #disk: Disk["Service"]
   readonly #fromOffset: number
   /** A table that is replaced by a larger one meanwhile still has what was known when the snapshot began. */
@@ -97,6 +99,7 @@ class SnapshotWrite {
   constructor(store: PartitionStore) {
     const { segments } = store
     this.#disk = segments.context.disk
+    this.rewinds = store.producers.rewinds
     this.#fromOffset = store.logEndOffset
     this.#tables = [...store.producers.tables]
     const { transactions } = store.producers
@@ -153,22 +156,25 @@ export const writeSnapshot = Effect.fnUntraced(function* (
   store: PartitionStore
 ): Effect.fn.Return<DiskFile, DiskError> {
   while (true) {
-    const { rewinds } = store.producers
     const write = yield* attemptDisk(() => new SnapshotWrite(store))
-    yield* writeTables(store, write).pipe(Effect.onError(() => Effect.sync(() => write.file.close())))
-    // A part was written before the log was cut and knows what is no more.
-    if (store.producers.rewinds === rewinds || store.deleted) return write.file
+    const isWhole = yield* writeTables(store, write).pipe(Effect.onError(() => Effect.sync(() => write.file.close())))
+    if (isWhole || store.deleted) return write.file
     write.file.close()
   }
 })
 
+/** False: a part was written before the log was cut and knows what is no more. It then gets no header. */
 const writeTables = Effect.fnUntraced(function* (store: PartitionStore, write: SnapshotWrite) {
   for (let piece = write.next(); piece !== undefined; piece = write.next()) {
     const { bytes, at } = piece
     if (bytes.length < PIECE_BYTES) yield* attemptDisk(() => write.file.write(bytes, 0, bytes.length, at))
     else yield* writeLater(write.file, bytes, at)
   }
-  yield* attemptDisk(() => write.finish(store.logEndOffset))
+  return yield* attemptDisk(() => {
+    if (store.producers.rewinds !== write.rewinds) return false
+    write.finish(store.logEndOffset)
+    return true
+  })
 })
 
 const writeLater = (file: DiskFile, bytes: Uint8Array, at: number): Effect.Effect<void, DiskError> =>
@@ -258,4 +264,31 @@ export const replaceAhead = (store: PartitionStore, snapshots: ReadonlyArray<Pro
   const written = writeNow(store)
   for (const { path } of wrong) if (path !== written) disk.remove(path)
   disk.syncDirectory(segments.directory)
+}
+
+/**
+ * The same when a running replica cuts its log: a snapshot is taken at the log end, so it knows batches that were not committed. Such
+ * a one is emptied first, which needs no room: a start takes it for damaged and reads the log instead.
+ */
+export const rewindSnapshots = (store: PartitionStore): void => {
+  const { segments, context } = store
+  const { disk } = context
+  try {
+    const ahead = NAMES.filter((name) => endOffsetOf(disk, segments, name) > store.logEndOffset)
+    for (const name of ahead) {
+      const file = disk.open(disk.join(segments.directory, name), "write")
+      try {
+        file.truncate(0)
+        file.datasyncNow()
+      } finally {
+        file.close()
+      }
+    }
+    if (ahead.length > 0) writeNow(store)
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    context.report(
+      `What is known of producers in ${segments.directory} could not be cut back with the log. ${error.message}`
+    )
+  }
 }

@@ -152,9 +152,9 @@ describe("Retention", () => {
           store,
           makeBatch({ records: 1, bytes: 10, producer: { id: 1, epoch: 0, sequence: 0 } })
         )
-        retain(store, 2000)
+        retain(store, Date.now())
         expect(store.producers.size).toBe(1)
-        retain(store, 1000 + store.producers.expirationMs)
+        retain(store, Date.now() + store.producers.expirationMs)
         expect(store.producers.size).toBe(0)
         yield* world.close
       })

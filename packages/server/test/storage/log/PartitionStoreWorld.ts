@@ -143,7 +143,7 @@ export const append = (store: PartitionStore, batch: Uint8Array, epoch = 0): Uin
   if (store.append(batch, 0, batch.length, base, epoch, end) < 0) return undefined
   RecordBatch.setBaseOffset(batch, 0, base)
   RecordBatch.setPartitionLeaderEpoch(batch, 0, epoch)
-  store.producers.appended(batch, 0, base, 1000)
+  store.producers.appended(batch, 0, base, store.context.nowMillis())
   return batch
 }
 

@@ -1,6 +1,6 @@
 /**
- * Small and large batches over several lives, each ended by a crash at a random operation of the disk: what one start leaves half done
- * is what the next one finds.
+ * Small and large batches, cuts and deletions over several lives, each ended by a stop or by a crash at a random operation of the disk:
+ * what one start leaves half done is what the next one finds.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { liveName } from "@chronik-effect/server/storage/wal/WalSegments.ts"
@@ -23,6 +23,8 @@ const SEEDS = Number(process.env.SEEDS ?? 8)
 const LIVES = 4
 /** Of a life: each is started, and the next life goes on with one of them. */
 const CRASHES = 6
+/** Batches, of one record each. */
+const CUT_MAX = 8
 const OPTIONS = { placedBytesMin: 10_000 }
 /** Batches and the bytes of each: more small ones than a large one takes along, more than a segment, and a few. */
 const BACKLOG = [260, 10] as const
@@ -48,9 +50,11 @@ const verified = Effect.fnUntraced(function* (world: World, model: ModelLog, dur
   const store = openStream(world, 1)
   const end = store.logEndOffset
   expect(end).toBeGreaterThanOrEqual(durableEnd)
-  const expected = Buffer.concat(model.batches.filter((batch) => batch.end <= end).map(({ bytes }) => bytes))
-  expect(Buffer.compare(yield* readAll(store, 0, end, 1e6), expected)).toBe(0)
-  if (end > 0) expect([...store.producers.entries()][0]?.lastSequence).toBe(end - 1)
+  const from = store.logStartOffset
+  expect(from).toBeLessThanOrEqual(model.start)
+  const expected = Buffer.concat(model.batches.slice(from, end).map(({ bytes }) => bytes))
+  expect(Buffer.compare(yield* readAll(store, from, end, 1e6), expected)).toBe(0)
+  if (end > from) expect([...store.producers.entries()][0]?.lastSequence).toBe(end - 1)
   return end
 })
 
@@ -68,7 +72,15 @@ const append = Effect.fnUntraced(function* (world: World, model: ModelLog, bytes
 const live = Effect.fnUntraced(function* ({ disk, durableEnd }: Crash, model: ModelLog, random: Prng) {
   const world = yield* start(disk.service, OPTIONS)
   let durable = yield* verified(world, model, durableEnd)
+  model.start = openStream(world, 1).logStartOffset
   model.truncateTo(durable)
+  const store = openStream(world, 1)
+  if (durable > model.start + CUT_MAX && random.chance(0.3)) {
+    durable -= 1 + random.below(CUT_MAX)
+    expect(store.truncateTo(durable)).toBe(true)
+    model.truncateTo(durable)
+    yield* world.wal.flushed
+  }
   const other = openStream(world, 2)
   const crashes: Array<Crash> = []
   let operations = 0
@@ -87,6 +99,10 @@ const live = Effect.fnUntraced(function* ({ disk, durableEnd }: Crash, model: Mo
       if (i < count - 1 && !random.chance(bytes / 40_000)) continue
       yield* world.wal.flushed
       durable = model.end
+      if (random.chance(0.1)) yield* world.stores.checkpoint
+      if (!random.chance(0.05) || durable <= model.start + CUT_MAX) continue
+      model.start = durable - CUT_MAX
+      store.startAt(model.start)
     }
   }
   // Segments are recycled only by a log that is written to.
@@ -96,9 +112,8 @@ const live = Effect.fnUntraced(function* ({ disk, durableEnd }: Crash, model: Mo
     yield* world.wal.flushed
   }
   yield* world.settler.idle
-  disk.onOperation = () => {}
   yield* world.close
-  return crashes
+  return [...crashes, { disk: disk.image(0), durableEnd: durable }]
 })
 
 const lives = Effect.fnUntraced(function* (seed: number) {
@@ -139,6 +154,28 @@ it("a start that cuts files back below the checkpoint leaves a new one before th
       yield* again.close
       for (const disk of images) yield* survives({ disk, durableEnd: model.end }, model)
     }).pipe(Effect.provide(Logger.layer([])))
+  ))
+
+it("a batch that was cut is no duplicate after a crash, though a snapshot of producers knew it", () =>
+  Effect.runPromise(
+    Effect.gen(function* () {
+      const disk = new DiskFaulty(1)
+      const world = yield* start(disk.service, OPTIONS)
+      const [store, model] = [openStream(world, 1), new ModelLog()]
+      yield* append(world, model, 10)
+      const cut = makeBatch({ records: 1, bytes: 10, producer: { id: 8, epoch: 0, sequence: 0 } })
+      yield* appendWaiting(world, store, cut)
+      yield* world.wal.flushed
+      world.settler.begin()
+      yield* world.settler.settleNow(store, 1)
+      expect(store.truncateTo(1)).toBe(true)
+      yield* append(world, model, 10)
+      yield* world.wal.flushed
+      const again = yield* start(disk.image(1).service, OPTIONS)
+      expect(openStream(again, 1).producers.check(cut, 0, Date.now()).duplicate).toBeUndefined()
+      yield* verified(again, model, 2)
+      yield* Effect.all([again.close, world.close])
+    })
   ))
 
 it("a start has room for its own frames where a crash has left a spare segment empty", () =>
