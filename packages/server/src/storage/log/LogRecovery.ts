@@ -92,14 +92,19 @@ export class RecoveredStream {
     this.filesEndMax = batch.endOffset
   }
 
-  truncateTo(offset: number): void {
+  /** A cut that the checkpoint knows of: what it says of files is newer, and they may have been compacted since. */
+  cutFrames(offset: number): void {
     this.batches = this.batches.filter((batch) => batch.baseOffset < offset)
     this.placed = this.placed.filter((batch) => batch.baseOffset < offset)
     this.filesEndMax = Math.min(this.filesEndMax, offset)
-    // The frame is still here, so everything appended after it is too: files count below it only.
+    this.#endOffset = Math.min(this.#endOffset, offset)
+  }
+
+  /** A cut after the checkpoint: files count below it only. */
+  truncateTo(offset: number): void {
+    this.cutFrames(offset)
     this.settledOffset = Math.min(this.settledOffset, offset)
     this.cleanedOffset = Math.min(this.cleanedOffset, offset)
-    this.#endOffset = Math.min(this.#endOffset, offset)
   }
 
   /** The files do not hold what `torn` and later frames say. Small batches that were written with it are still in the WAL. */
@@ -145,17 +150,16 @@ export interface RecoveredLogs {
   readonly streams: Map<number, RecoveredStream>
   /** Address of the oldest frame that is no batch and in no checkpoint; Infinity if there is none. */
   readonly uncoveredAddress: number
-  /** Where the checkpoint on disk was taken. */
-  readonly checkpointAddress: number
 }
 
 /** Reads the checkpoint's and the WAL's word on all streams. */
 export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent | undefined): RecoveredLogs => {
   const streams = new Map<number, RecoveredStream>()
-  for (const entry of checkpoint?.partitions ?? []) streams.set(entry.stream, fromCheckpoint(entry))
+  const entries = new Map(checkpoint?.partitions.map((entry) => [entry.stream, entry]))
+  for (const [stream, entry] of entries) streams.set(stream, fromCheckpoint(entry))
   const checkpointAddress = checkpoint?.address ?? 0
   if (checkpoint?.clean && wal.recovered.cleanStop) {
-    return { streams, uncoveredAddress: Number.POSITIVE_INFINITY, checkpointAddress }
+    return { streams, uncoveredAddress: Number.POSITIVE_INFINITY }
   }
   let uncoveredAddress = Number.POSITIVE_INFINITY
   wal.recovered.frames((kind, stream, address, payload, at, length) => {
@@ -174,16 +178,17 @@ export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent |
       const written = { ...readPlacedFrame(payload, at), isProven: wal.recovered.isProven(address) }
       visitBatch(recovered, address, payload, at + PLACED_HEADER_AT, 0, fresh, written)
     } else if (kind === FrameKind.Hosted) {
-      streams.set(stream, visitHosted(recovered, payload, at, length))
+      // The checkpoint speaks of what came after the drop; the frames read until here belong to the log that went.
+      const entry = !fresh && isDroppedFrame(payload, at, length) ? entries.get(stream) : undefined
+      streams.set(stream, entry === undefined ? visitHosted(recovered, payload, at, length) : fromCheckpoint(entry))
     } else visitControl(recovered, kind, payload, at, length, fresh)
-    // A cut takes back what the checkpoint says of files, also an old one: it must not go before another checkpoint is there.
-    if (fresh || kind === FrameKind.Truncate) uncoveredAddress = Math.min(uncoveredAddress, address)
+    if (fresh) uncoveredAddress = Math.min(uncoveredAddress, address)
   })
   for (const stream of streams.values()) {
     stream.clean = undefined
     stream.finish()
   }
-  return { streams, uncoveredAddress, checkpointAddress }
+  return { streams, uncoveredAddress }
 }
 
 /** A log begins or ends here: of what was before only the promise counts. */
@@ -266,10 +271,11 @@ const visitControl = (
   }
   const offset = readOffsetFrame(payload, at)
   if (kind === FrameKind.LogStart) recovered.logStartOffset = Math.max(recovered.logStartOffset, offset)
-  else if (kind === FrameKind.HighWatermark) recovered.highWatermark = Math.max(recovered.highWatermark, offset)
+  else if (kind === FrameKind.HighWatermark && fresh)
+    recovered.highWatermark = Math.max(recovered.highWatermark, offset)
   else if (kind === FrameKind.Truncate) {
+    if (!fresh) return recovered.cutFrames(offset)
     recovered.truncateTo(offset)
-    if (!fresh) return
     recovered.highWatermark = Math.min(recovered.highWatermark, offset)
     const epoch = readPointFrameEpoch(payload, at, length)
     if (epoch < 0) recovered.epochs.truncateTo(offset)
@@ -319,15 +325,16 @@ export const recoverStore = (
   store.cleanedOffset = recovered.cleanedOffset
   store.deleteHorizonMillis = recovered.deleteHorizonMillis
   store.checkpointed(recovered)
+  // Before any of these frames goes the settler saves what it tells of producers.
+  for (const { address } of recovered.belowStart) store.touch(address)
   if (recovered.placedAddress >= 0) {
-    // Before any of these goes the settler saves what it tells of producers.
     for (const { address } of recovered.inFiles) store.touch(address)
     store.touch(recovered.placedAddress)
   }
   indexBatches(store, recovered)
   if ((segments.files.length > 0 || store.index.size > 0) && identity.settings().compacts) context.uncleaned.add(store)
   recoverProducers(store, recovered)
-  store.hasPlaced = recovered.placedAddress >= 0
+  store.owesSnapshot = recovered.placedAddress >= 0 || recovered.belowStart.length > 0
   if (isCut && store.noteEnd() < 0) {
     const reason = "the write-ahead log has no room to note where it ends"
     throw new StorageError({ path: segments.directory, reason })
@@ -481,13 +488,17 @@ const recoverProducers = (store: PartitionStore, recovered: RecoveredStream): vo
     }
     producers.clear()
   }
+  const replay = (batches: ReadonlyArray<RecoveredBatch>) => {
+    for (const { baseOffset, header, maxTimestamp } of batches) {
+      if (header !== undefined && baseOffset >= known)
+        producers.appended(header, 0, baseOffset, seenMillis(store, maxTimestamp))
+    }
+  }
+  // In the order of offsets: what is told after something newer is taken to be known.
+  replay(recovered.belowStart.filter(({ baseOffset }) => baseOffset < store.segments.firstOffset))
   // Without any snapshot no batch in files has a producer: the settler writes one before it lets the first such batch go.
   if (known >= 0 && known < store.segments.endOffset) replayFiles(store, producers, known)
-  const inFiles = known < 0 ? recovered.inFiles : []
-  for (const { baseOffset, header, maxTimestamp } of [...recovered.belowStart, ...inFiles, ...recovered.batches]) {
-    if (header !== undefined && baseOffset >= known)
-      producers.appended(header, 0, baseOffset, seenMillis(store, maxTimestamp))
-  }
+  replay([...recovered.belowStart, ...(known < 0 ? recovered.inFiles : []), ...recovered.batches])
   producers.transactions.startAt(store.logStartOffset)
   replaceAhead(store, snapshots)
 }

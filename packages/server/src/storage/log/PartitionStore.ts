@@ -101,8 +101,10 @@ export class PartitionStore {
 
   /** The settler writes to its files. */
   isSettling = false
-  /** Batches were put straight into files, and what a start needs besides (producers, indexes) was not yet written. */
-  hasPlaced = false
+  /** Batches have passed the settler by, into files or below the log start: what a start needs of them is yet to be written. */
+  owesSnapshot = false
+  /** Of `producers.rewinds`: so many are known to be durable in the WAL. */
+  durableRewinds = 0
   /** Frames that bound the files, once a large batch has come. */
   bounds: PlacedBounds | undefined
 
@@ -201,7 +203,7 @@ export class PartitionStore {
     this.touch(address)
     this.index.clear()
     this.#logEndOffset = endOffset
-    this.hasPlaced = true
+    this.owesSnapshot = true
   }
 
   /**
@@ -356,6 +358,7 @@ export class PartitionStore {
     this.segments.removeBelow(offset)
     this.context.dropped(this.stream)
     this.rolls?.dropBelow(offset)
+    if (this.index.size > 0 && this.index.firstOffset < offset && !this.producers.isEmpty) this.owesSnapshot = true
     // At the log end everything goes but the producers' sequences: they expire by time only.
     if (offset > this.#logEndOffset) {
       this.index.clear()

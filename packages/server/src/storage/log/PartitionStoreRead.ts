@@ -447,7 +447,11 @@ export const replayProducers = (
   producers: ProducerState = store.producers,
   fromOffset = -1
 ): void => {
-  if (fromOffset < 0) producers.clear()
+  if (fromOffset < 0) {
+    // Of deleted records the log tells nothing.
+    producers.truncateTo(store.logStartOffset)
+    producers.transactions.clear()
+  }
   replayFiles(store, producers, fromOffset)
   const buffer = store.context.buffers.lease(BUFFER_BYTES)
   try {

@@ -17,6 +17,7 @@ import { encodedLength, encodeProducers } from "@chronik-effect/core/log/Produce
 import type { ProducerTable } from "@chronik-effect/core/log/ProducerTable.ts"
 import { Effect } from "effect"
 import { type Disk, DiskError, type DiskFile, readWhole } from "../../io/Disk.ts"
+import type { WalFailed } from "../wal/Wal.ts"
 import type { PartitionStore } from "./PartitionStore.ts"
 import type { Segments } from "./Segments.ts"
 
@@ -83,8 +84,6 @@ interface Piece {
 /** A snapshot on its way to its file: the transactions, the tables one after the other, then the header. */
 class SnapshotWrite {
   readonly file: DiskFile
-  /** Of the state, when this began. */
-  readonly rewinds: number
   readonly #disk: Disk["Service"]
   readonly #fromOffset: number
   /** A table that is replaced by a larger one meanwhile still has what was known when the snapshot began. */
@@ -99,7 +98,6 @@ class SnapshotWrite {
   constructor(store: PartitionStore) {
     const { segments } = store
     this.#disk = segments.context.disk
-    this.rewinds = store.producers.rewinds
     this.#fromOffset = store.logEndOffset
     this.#tables = [...store.producers.tables]
     const { transactions } = store.producers
@@ -154,8 +152,12 @@ class SnapshotWrite {
  */
 export const writeSnapshot = Effect.fnUntraced(function* (
   store: PartitionStore
-): Effect.fn.Return<DiskFile, DiskError> {
+): Effect.fn.Return<DiskFile, DiskError | WalFailed> {
   while (true) {
+    // Were it durable before a cut is, a start would find the old batches in the log and the new ones here.
+    const { rewinds } = store.producers
+    if (store.durableRewinds !== rewinds) yield* store.context.wal.flushed
+    store.durableRewinds = rewinds
     const write = yield* attemptDisk(() => new SnapshotWrite(store))
     const isWhole = yield* writeTables(store, write).pipe(Effect.onError(() => Effect.sync(() => write.file.close())))
     if (isWhole || store.deleted) return write.file
@@ -171,7 +173,7 @@ const writeTables = Effect.fnUntraced(function* (store: PartitionStore, write: S
     else yield* writeLater(write.file, bytes, at)
   }
   return yield* attemptDisk(() => {
-    if (store.producers.rewinds !== write.rewinds) return false
+    if (store.producers.rewinds !== store.durableRewinds) return false
     write.finish(store.logEndOffset)
     return true
   })

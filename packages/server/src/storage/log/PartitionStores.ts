@@ -111,22 +111,24 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     catch: asStorageError(options.dataDir)
   })
   const snapshot = (clean: boolean) => takeCheckpoint(wal, stores, recovering, clean)
-  // The clean part describes the WAL of the last run: from the first append on it would be wrong.
-  const isClean = [...recovering.streams.values()].some((stream) => stream.clean !== undefined)
-  if (isClean) yield* writeCheckpointNow(context, withoutClean(recovering))
 
   // One at a time: an older one must not replace a newer one.
   const checkpoints = yield* Semaphore.make(1)
   const leaveOne = Effect.gen(function* () {
     // Taken before the flush: what is in it is then durable in the WAL too, never ahead of it.
     const content = snapshot(false)
+    const rewinds = new Map(Array.from(stores.values(), (store) => [store, store.producers.rewinds]))
     const before = uncovered.address
     uncovered.address = Number.POSITIVE_INFINITY
     const restore = Effect.sync(() => {
       uncovered.address = Math.min(uncovered.address, before)
     })
     yield* Effect.andThen(wal.flushed, writeCheckpoint(context, content)).pipe(Effect.onError(() => restore))
-    for (const entry of content.partitions) stores.get(entry.stream)?.checkpointed(entry)
+    for (const entry of content.partitions) {
+      const store = stores.get(entry.stream)
+      // Of a log that was cut or replaced meanwhile it says too much.
+      if (store !== undefined && rewinds.get(store) === store.producers.rewinds) store.checkpointed(entry)
+    }
   })
   const checkpoint = leaveOne.pipe(checkpoints.withPermits(1))
   // In its turn: what one that is being written covers counts when it is on the disk, or not at all.
@@ -171,7 +173,7 @@ const writeCheckpoint = ({ disk, dataDirectory }: StoreContext, content: Checkpo
     asStorageError(dataDirectory)
   )
 
-/** At start and stop: nobody waits for anything else. */
+/** At the stop: nobody waits for anything else. */
 const writeCheckpointNow = ({ disk, dataDirectory }: StoreContext, content: CheckpointContent) =>
   Effect.try({
     try: () => writeWhole(disk, dataDirectory, CHECKPOINT_FILE, encodeCheckpoint(content, disk.crc32)),
@@ -183,7 +185,7 @@ const finishStore = (store: PartitionStore): void => {
   const { segments } = store
   finishNow(segments)
   segments.applyCutsNow()
-  if (!store.hasPlaced) return
+  if (!store.owesSnapshot) return
   // What the settler would have saved before the WAL lets go of the frames: the next start does not read them.
   for (const file of segments.files) if (file.indexesBehind) file.saveIndexes()
   if (!store.producers.isEmpty) saveProducers(store)
@@ -256,20 +258,22 @@ const makeContext = Effect.fnUntraced(function* (
 const readLogs = (context: StoreContext, dataDir: string, uncovered: Uncovered): Recovering => {
   const { disk, directory } = context
   disk.makeDirectory(directory)
-  const logs = collectLogs(context.wal, readCheckpoint(disk, dataDir))
+  const checkpoint = readCheckpoint(disk, dataDir)
+  const logs = collectLogs(context.wal, checkpoint)
   uncovered.address = logs.uncoveredAddress
   const directories = new Set(disk.list(directory))
   // A killed process may have left their names in the page cache only, and from here on they count as made.
   if (directories.size > 0) disk.syncDirectory(directory)
-  return { streams: logs.streams, directories, checkpointAddress: logs.checkpointAddress }
+  // The clean part describes the WAL of the last run: from the first append on it would be wrong.
+  if (checkpoint?.clean)
+    writeWhole(disk, dataDir, CHECKPOINT_FILE, encodeCheckpoint(withoutClean(checkpoint), disk.crc32))
+  return { streams: logs.streams, directories }
 }
 
 /** What was recovered and not yet asked for. */
 interface Recovering {
   readonly streams: Map<number, RecoveredStream>
   readonly directories: Set<string>
-  /** Where the checkpoint on disk was taken. */
-  readonly checkpointAddress: number
 }
 
 const openStore = (
@@ -283,7 +287,12 @@ const openStore = (
   const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
   const recovered = recovering.streams.get(identity.stream)
   // A crash may have come between the note that the log was dropped and the end of its files.
-  if (recovered?.dropped && recovering.directories.delete(name)) removeDirectory(context, name)
+  if (recovered?.dropped) {
+    recovering.directories.delete(name)
+    if (context.disk.exists(context.disk.join(context.directory, name))) removeDirectory(context, name, 0)
+    // The old files must be gone for good before the WAL says that a log has begun under their name.
+    context.disk.syncDirectory(context.directory)
+  }
   const store = recoverStore(context, identity, recovered, recovering.directories.has(name))
   recovering.streams.delete(identity.stream)
   stores.set(identity.stream, store)
@@ -308,10 +317,8 @@ const deleteStore = (
   const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
   // A node that starts may learn of the deletion before it sweeps what nobody has asked for.
   recovering.directories.delete(name)
-  const doomed = context.disk.join(context.directory, deletedDirectoryName(name))
   try {
-    context.disk.rename(segments.directory, doomed)
-    context.removals.later(doomed, identity.settings().fileDeleteDelayMs)
+    removeDirectory(context, name, identity.settings().fileDeleteDelayMs)
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     context.report(`The directory of a deleted topic stays until the next start. ${error.message}`)
@@ -342,10 +349,12 @@ const noteDropped = (context: StoreContext, stream: number, at: number): boolean
   return true
 }
 
-const removeDirectory = (context: StoreContext, name: string): void => {
-  const doomed = context.disk.join(context.directory, deletedDirectoryName(name))
-  context.disk.rename(context.disk.join(context.directory, name), doomed)
-  context.removals.later(doomed, 0)
+const removeDirectory = ({ disk, directory, removals }: StoreContext, name: string, delayMs: number): void => {
+  let doomed = disk.join(directory, deletedDirectoryName(name))
+  // A replica that comes and goes may leave a second directory while the first one waits.
+  for (let n = 2; disk.exists(doomed); n++) doomed = disk.join(directory, deletedDirectoryName(`${name}.${n}`))
+  disk.rename(disk.join(directory, name), doomed)
+  removals.later(doomed, delayMs)
 }
 
 const sweepOrphans = (context: StoreContext, recovering: Recovering, isKnown: (topicId: string) => boolean): number => {
@@ -355,10 +364,8 @@ const sweepOrphans = (context: StoreContext, recovering: Recovering, isKnown: (t
     const topicId = topicIdOfDirectory(name)
     // A name that we did not make is left alone.
     if (!isOurs && (topicId === undefined || isKnown(topicId))) continue
-    const path = context.disk.join(context.directory, name)
-    const doomed = isOurs ? path : context.disk.join(context.directory, deletedDirectoryName(name))
-    if (!isOurs) context.disk.rename(path, doomed)
-    context.removals.later(doomed, 0)
+    if (isOurs) context.removals.later(context.disk.join(context.directory, name), 0)
+    else removeDirectory(context, name, 0)
     removed++
   }
   for (const [stream, { dropped }] of recovering.streams) if (!dropped) recovering.streams.delete(stream)
@@ -388,10 +395,10 @@ const takeCheckpoint = (
   return { address, clean: isClean, partitions }
 }
 
-const withoutClean = ({ streams, checkpointAddress }: Recovering): CheckpointContent => ({
-  address: checkpointAddress,
+const withoutClean = ({ address, partitions }: CheckpointContent): CheckpointContent => ({
+  address,
   clean: false,
-  partitions: [...streams].map(([stream, recovered]) => entryOfRecovered(stream, recovered))
+  partitions: partitions.map(({ clean: _, ...entry }) => entry)
 })
 
 const entryOfRecovered = (stream: number, recovered: RecoveredStream): PartitionEntry => ({

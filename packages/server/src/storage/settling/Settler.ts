@@ -38,7 +38,7 @@ import {
   settlePortion,
   YIELD_BYTES
 } from "./Portions.ts"
-import { attempt, settleCuts, syncPlaced } from "./SettlerSync.ts"
+import { attempt, settleCuts, syncOwed } from "./SettlerSync.ts"
 import { Unsettled } from "./Unsettled.ts"
 
 /** A partition with less than this in the WAL is carried forward instead of settled. */
@@ -255,7 +255,7 @@ const settleSegment = Effect.fnUntraced(function* (
   yield* carryPortions(parts, segment.sequence, [...carried, ...unsettled])
   yield* settleAllCuts(parts)
   for (const store of [...stores.touchedIn(segment.sequence)]) {
-    if (store.hasPlaced && !store.deleted) yield* parts.unsettled.watch(store, syncPlaced(store))
+    if (store.owesSnapshot && !store.deleted) yield* parts.unsettled.watch(store, syncOwed(store))
   }
   yield* stores.coverBelow(segment.startAddress + wal.segmentBytes)
   for (const settle of parts.dependents.values()) yield* settle(segment)

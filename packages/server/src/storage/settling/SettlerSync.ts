@@ -47,13 +47,19 @@ export const syncWritten = Effect.fnUntraced(function* (store: PartitionStore, w
 })
 
 /**
- * What a start needs to know of batches that went straight into files, once the frames that speak of them are gone. The files
- * themselves are synced.
+ * What a start needs to know of batches that went straight into files or were deleted from the WAL, once the frames that speak of
+ * them are gone. The files themselves are synced.
  */
-export const syncPlaced = Effect.fnUntraced(function* (store: PartitionStore) {
-  store.hasPlaced = false
-  const { segments } = store
+export const syncOwed = Effect.fnUntraced(function* (store: PartitionStore) {
+  store.owesSnapshot = false
+  const { segments, context } = store
   yield* Effect.gen(function* () {
+    if (!segments.directoryExists) {
+      yield* attempt(() => context.disk.makeDirectory(segments.directory))
+      yield* syncDirectory(context.disk, context.directory)
+      if (store.deleted) return
+      segments.directoryExists = true
+    }
     yield* attempt(() => {
       writeEpochs(store)
       for (const file of segments.files) if (file.indexesBehind) file.saveIndexes()
@@ -63,7 +69,7 @@ export const syncPlaced = Effect.fnUntraced(function* (store: PartitionStore) {
   }).pipe(
     Effect.onError(() =>
       Effect.sync(() => {
-        store.hasPlaced = true
+        store.owesSnapshot = true
       })
     )
   )
