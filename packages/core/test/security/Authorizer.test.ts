@@ -77,14 +77,13 @@ describe("an authorizer", () => {
       fc.property(fc.uniqueArray(acl, { maxLength: 6, selector: aclKey }), fc.boolean(), (acls, allowUnlisted) => {
         const asker = from("alice")
         const candidates = new Set([...names, "any", "zzz"])
-        for (const { resourceName } of acls) {
-          if (resourceName !== "*") candidates.add(resourceName).add(`${resourceName}~`)
-        }
+        for (const { resourceName } of acls) candidates.add(resourceName).add(`${resourceName}~`)
         candidates.delete("*")
         const some = [...candidates].some((name) => plainly(acls, asker, Operation.WRITE, TOPIC, name, allowUnlisted))
         const found = new Authorizer({ ...none, allowUnlisted }, acls).authorizeSome(asker, Operation.WRITE, TOPIC)
         expect(found).toBe(some)
-      })
+      }),
+      { numRuns: 2_000 }
     )
   })
 

@@ -206,7 +206,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "the directory of a partition that is gone stays",
     "topics and moves",
     "storage/log/PartitionStores.ts",
-    "    context.disk.rename(segments.directory, doomed)\n",
+    "    removeDirectory(context, name, identity.settings().fileDeleteDelayMs)\n",
     "",
     { scene: "the directory of a deleted topic goes" }
   ),

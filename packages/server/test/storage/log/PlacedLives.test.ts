@@ -127,7 +127,7 @@ const lives = Effect.fnUntraced(function* (seed: number) {
   }
 })
 
-it("a start that cuts files back below the checkpoint leaves a new one before the reason for the cut is recycled", () =>
+it("nothing is lost where a cut that is older than the checkpoint is recycled between two crashes", () =>
   Effect.runPromise(
     Effect.gen(function* () {
       const model = new ModelLog()
