@@ -84,11 +84,12 @@ const metadataRestless = (nodes: ReadonlyArray<Serving>): string | undefined => 
 /** The committed log up to `end` as it lies on a node. */
 export const logOf = Effect.fnUntraced(function* (partition: Partition, end: number) {
   const pieces: Array<Uint8Array> = []
-  for (let offset = partition.logStartOffset; offset < end; ) {
+  for (let offset = partition.logStartOffset; offset < end && !partition.store.deleted; ) {
     const now = partition.read(offset, end, READ_BYTES, true)
     const read = now.cold === undefined ? now : yield* partition.store.readCold(now.cold)
     for (const slice of read.slices) pieces.push(slice.slice())
     for (const lease of read.leases) lease.release()
+    if (read.nextOffset <= offset && !partition.store.deleted) throw new Violation("unreadable", `nothing at ${offset}`)
     offset = read.nextOffset
   }
   return Buffer.concat(pieces)

@@ -129,10 +129,13 @@ class Run {
       const end = Math.min(...replicas.map(({ partition }) => partition.highWatermark))
       const logs = new Map<number, Uint8Array>()
       for (const { node, partition, process } of replicas) {
-        logs.set(node, this.#finish(`the log of node ${node}`, logOf(partition, end), process))
+        const log = this.#finish(`the log of node ${node}`, logOf(partition, end), process)
+        // A move that was asked for late may take a replica away while the logs are read.
+        if (!partition.store.deleted) logs.set(node, log)
       }
       compareLogs(place, logs)
-      compareProducers(place, new Map(replicas.map(({ node, partition }) => [node, partition])))
+      const held = replicas.filter(({ partition }) => !partition.store.deleted)
+      compareProducers(place, new Map(held.map(({ node, partition }) => [node, partition])))
     }
   }
 

@@ -123,6 +123,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
         return turn
       case "ConsumerHeartbeat":
         this.#consumers.heartbeat(turn, ticket, command)
+        this.#consumers.restsOn(turn.records, command.groupId)
         this.#dropIfUnused(command.groupId)
         return turn
       case "TopicsChanged":
@@ -149,6 +150,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
         return turn
       default:
         this.#member(turn, ticket, command)
+        this.#consumers.restsOn(turn.records, command.groupId)
         this.#dropIfUnused(command.groupId)
         return turn
     }

@@ -386,8 +386,8 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     const told = coordinatorError(errorCode)
     const answers: Array<Answer<Response>> = []
     for (const { ticket, command, decision } of part) {
-      const kept =
-        decision.records.length === 0 ? decision : machine.reject(ticket, command, decision, told, this.#now())
+      const stands = decision.records.length === 0 && (machine.holds?.(decision) ?? true)
+      const kept = stands ? decision : machine.reject(ticket, command, decision, told, this.#now())
       for (const answer of kept.answers) answers.push(answer)
     }
     this.#send(answers)

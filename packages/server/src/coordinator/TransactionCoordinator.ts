@@ -72,6 +72,7 @@ export class TransactionCoordinator extends Context.Service<
   )
 }
 
+const CATCH_UP_MS = 1_000
 const WAITS = { deferred: "its markers", time: "another attempt" }
 
 type Runtime = CoordinatorRuntime<TransactionMachine, TransactionCommand, TransactionRecord, TransactionResult>
@@ -88,6 +89,7 @@ const makeEndings = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, D
   const parts: Omit<EndingParts, "isCurrent"> = {
     nodeId,
     image: metadata.image,
+    caughtUp: Effect.suspend(() => metadata.shared?.current(CATCH_UP_MS) ?? Effect.succeed(true)),
     write: (leader, partitions, end) =>
       leader === nodeId
         ? markers.writeAll(partitions, end)

@@ -24,6 +24,8 @@ export interface EndingParts {
   /** This node. */
   readonly nodeId: number
   readonly image: () => MetadataImage
+  /** Whether the image has come to hold all that was committed when this began. */
+  readonly caughtUp: Effect.Effect<boolean>
   /** Writes on whichever node leads the partitions; one code each. */
   readonly write: (
     leader: number,
@@ -64,6 +66,12 @@ export const bringEnding = Effect.fnUntraced(function* (
     transactionVersion: clientVersion
   }
   const all = [...partitions].flatMap(([topic, numbers]) => numbers.map((partition) => ({ topic, partition })))
+  // Another node may have enrolled a partition that this one has not heard of yet: it must not be taken for a deleted one.
+  const isUnknown = ({ topic, partition }: TopicPartition) =>
+    parts.image().topic(topic)?.partitions[partition] === undefined
+  while (parts.isCurrent() && all.some(isUnknown) && !(yield* parts.caughtUp)) {
+    yield* Effect.sleep(Duration.millis(BACKOFF_MS_MIN))
+  }
   const isReplaced = yield* Effect.match(bringTo(parts, all, end), { onFailure: () => true, onSuccess: () => false })
   if (isReplaced)
     return yield* Effect.logInfo(`The end of transaction ${transactionalId} is left to its new coordinator.`)

@@ -40,6 +40,7 @@ const partsOf = (
   const parts: EndingParts = {
     nodeId: HERE,
     image: () => image,
+    caughtUp: Effect.succeed(true),
     write: (_leader, partitions) =>
       Effect.forEach(
         partitions,
@@ -81,3 +82,18 @@ it("partitions get their markers while one on this node waits for its other repl
   ))
 
 const fiberIsDone = (fiber: Fiber.Fiber<unknown>): boolean => fiber.pollUnsafe() !== undefined
+
+it("a partition that this node has not heard of yet gets its marker, and a deleted one is not waited for", async () => {
+  let image = imageOf([node(HERE), node(OTHER)])
+  const { marked, parts } = partsOf(image, new Set(), () => Effect.succeed(ErrorCode.NONE))
+  const caughtUp = Effect.sync(() => {
+    image = imageOf([node(HERE), node(OTHER), topic("young", [OTHER])])
+    return true
+  })
+  const partitions = new Map([
+    ["young", [0]],
+    ["deleted", [0]]
+  ])
+  await Effect.runPromise(bringEnding({ ...parts, image: () => image, caughtUp }, ending(partitions), 1))
+  expect(marked).toEqual(["young-0"])
+})

@@ -46,6 +46,8 @@ export class ConsumerGroups {
   readonly context: ConsumerContext
   readonly table: GroupTable
   readonly #heap = new DeadlineHeap<MemberTimerEvent>()
+  /** Decisions without records, known by their empty lists. */
+  readonly #takenBack = new WeakSet<ReadonlyArray<GroupRecord>>()
   readonly #journal = new Journal()
 
   constructor(environment: ConsumerEnvironment, classic: ClassicContext) {
@@ -110,8 +112,15 @@ export class ConsumerGroups {
     return this.#journal.confirm(record)
   }
 
+  /** A decision without records may tell a member what is still in flight for its group: it is taken back with that. */
+  restsOn(records: ReadonlyArray<GroupRecord>, groupId: string): void {
+    if (records.length > 0 || !this.#journal.isInFlight(groupId)) return
+    this.#journal.stageWithLast(groupId, () => this.#takenBack.add(records))
+  }
+
   /** Whether what was decided is still in effect: it is not when something that it was built on was taken back. */
   holds(records: ReadonlyArray<GroupRecord>): boolean {
+    if (this.#takenBack.has(records)) return false
     return records.every((record) => !isConsumerRecord(record) || this.#journal.has(record))
   }
 
