@@ -8,8 +8,8 @@
  *
  * The state follows the log and nothing else: `appended` for each batch, `truncateTo` when the log is cut. A batch that is
  * told of twice counts once, so a state may be brought up to date from an offset that it already knows of. Batches keep
- * their own epoch, so that a cut across a change of epoch is undone exactly; where more was cut than is remembered,
- * `truncateTo` says so and the owner rebuilds the state from the log.
+ * their own epoch, and so do markers (`ProducerMarks`), so that a cut across a change of epoch is undone exactly; where more was
+ * cut than is remembered, `truncateTo` says so and the owner rebuilds the state from the log.
  *
  * **Bounds** nobody is forgotten within the expiration time. Instead of that a producer that would be one too many for the
  * node (`ProducerBudget`) is refused: forgetting another one would store that one's next retry twice, without a word.
@@ -24,6 +24,7 @@ import { readInt16, readInt32, readInt64, writeInt32 } from "../base/Bytes.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { readMarker } from "../record/ControlRecord.ts"
 import { CONTROL_FLAG, TRANSACTIONAL_FLAG } from "../record/RecordBatch.ts"
+import { FORGOTTEN } from "./ProducerMarks.ts"
 import { decodeProducers, encodedLength, encodeProducers } from "./ProducerStateCodec.ts"
 import { hashOfProducer, NO_ROW, ProducerTable, sequenceAfter } from "./ProducerTable.ts"
 import { TransactionTable } from "./TransactionTable.ts"
@@ -190,11 +191,10 @@ export class ProducerState {
     }
     table.setLastAppendMillis(row, nowMillis)
     if (epoch > table.epoch(row)) table.setEpoch(row, epoch)
-    const flags = bytes[pos + FLAGS]!
-    if ((flags & (TRANSACTIONAL_FLAG | CONTROL_FLAG)) !== 0)
-      this.#transaction(bytes, pos, flags, producerId, baseOffset)
     // A control batch (transaction marker) has no sequence: it moves the epoch only.
-    if (first < 0) return
+    const flags = bytes[pos + FLAGS]!
+    if (first < 0 || (flags & CONTROL_FLAG) !== 0) return this.#unnumbered(bytes, pos, producerId, epoch, baseOffset)
+    if ((flags & TRANSACTIONAL_FLAG) !== 0) this.transactions.wrote(producerId, baseOffset)
     const newest = table.newest(row)
     if (newest !== NO_ROW && baseOffset <= table.baseOffset(newest)) return
     if (table.batches(row) === BATCHES_REMEMBERED) {
@@ -204,10 +204,11 @@ export class ProducerState {
     table.addBatch(row, epoch, first, readInt32(bytes, pos + LAST_OFFSET_DELTA), baseOffset)
   }
 
-  #transaction(bytes: Uint8Array, pos: number, flags: number, producerId: number, baseOffset: number): void {
-    if ((flags & CONTROL_FLAG) === 0) return this.transactions.wrote(producerId, baseOffset)
-    const marker = readMarker(bytes, pos)
+  #unnumbered(bytes: Uint8Array, pos: number, producerId: number, epoch: number, baseOffset: number): void {
+    const flags = bytes[pos + FLAGS]! & (TRANSACTIONAL_FLAG | CONTROL_FLAG)
+    const marker = (flags & CONTROL_FLAG) === 0 ? undefined : readMarker(bytes, pos)
     if (marker !== undefined) this.transactions.ended(marker, baseOffset)
+    else this.transactions.wroteUnnumbered(producerId, epoch, baseOffset, flags === TRANSACTIONAL_FLAG)
   }
 
   /** Base of the newest remembered batch of the producer that ends at or before `endOffset`; -1 when there is none. */
@@ -223,35 +224,40 @@ export class ProducerState {
   /**
    * The log was cut: everything at or beyond `endOffset` is gone.
    *
-   * **Shape** false when some producer had more batches than are remembered and lost all of those: the caller must rebuild
-   * the state from a snapshot or the log, this one then lacks that producer.
+   * **Shape** false when some producer had more batches or markers than are remembered and lost all of those: the caller must
+   * rebuild the state from a snapshot or the log, this one then lacks that producer or has an older epoch of it.
+   * **Gotchas** batches that had made room for those which are cut do not come back. Their producer had its answers to them.
    */
   truncateTo(endOffset: number): boolean {
     this.rewinds++
-    const reopened = this.transactions.endedFrom(endOffset)
+    const marked = this.transactions.marks.markedFrom(endOffset)
     let exact = this.transactions.truncateTo(endOffset)
     for (const table of this.tables) {
       for (const row of table.rows()) {
         const before = table.batches(row)
         while (table.newest(row) !== NO_ROW && table.endOffset(table.newest(row)) > endOffset) table.dropNewest(row)
-        if (table.batches(row) === before) continue
-        if (table.batches(row) > 0) table.setEpoch(row, table.batchEpoch(table.newest(row)))
-        else {
-          if (table.hasForgotten(row)) exact = false
-          this.#remove(table, row)
-        }
+        const isCut = table.batches(row) < before || marked.has(table.producerId(row))
+        if (!this.#rewind(table, row, isCut)) exact = false
       }
     }
-    for (const producerId of reopened) this.#backToEpochOfBatches(producerId)
     return exact
   }
 
-  /** The marker that ended its transaction is gone, and with it the epoch that it brought: the same marker will come again. */
-  #backToEpochOfBatches(producerId: number): void {
-    const table = this.#tableOf(producerId)
-    const row = table?.find(producerId) ?? NO_ROW
-    if (table === undefined || row === NO_ROW || table.newest(row) === NO_ROW) return
-    table.setEpoch(row, table.batchEpoch(table.newest(row)))
+  /**
+   * Gives a producer the epoch of what is left of it. False: only the log tells that. Also for one that has lost nothing here: of a
+   * snapshot the tables may be newer than the marks.
+   */
+  #rewind(table: ProducerTable, row: number, isCut: boolean): boolean {
+    const producerId = table.producerId(row)
+    const newest = table.newest(row)
+    const marked = this.transactions.marks.epochOf(producerId)
+    const epoch = Math.max(marked, newest === NO_ROW ? NO_EPOCH : table.batchEpoch(newest))
+    const lacksBatches = newest === NO_ROW && table.hasForgotten(row)
+    const lacksMarks = marked === FORGOTTEN || (epoch === NO_EPOCH && this.transactions.firstOffsetOf(producerId) >= 0)
+    if (lacksMarks && !isCut) return true
+    if (lacksBatches || (newest === NO_ROW && epoch === NO_EPOCH)) this.#remove(table, row)
+    else table.setEpoch(row, epoch)
+    return !lacksBatches && !lacksMarks
   }
 
   /**

@@ -14,6 +14,7 @@
 import { assert } from "../base/Assert.ts"
 import { readInt32, readInt64, writeInt32, writeInt64 } from "../base/Bytes.ts"
 import type { TransactionMarker } from "../record/ControlRecord.ts"
+import { ProducerMarks } from "./ProducerMarks.ts"
 
 export interface AbortedTransaction {
   readonly producerId: number
@@ -40,8 +41,8 @@ export class TransactionTable {
   #unsettled: Array<Ended> = []
   /** In the order of their markers. */
   #aborted: Array<AbortedTransaction> = []
-  /** producer id → epoch of the coordinator that ended its last transaction. */
-  readonly #coordinators = new Map<number, number>()
+  /** Internal: epochs of producers and coordinators, as markers have brought them. */
+  readonly marks = new ProducerMarks()
   /** What lies below it was told of already, and counts once. */
   #toldTo = 0
   /** Markers below it are committed and no longer among the unsettled ones. */
@@ -68,7 +69,7 @@ export class TransactionTable {
 
   /** Epoch of the coordinator that ended the producer's last transaction; -1: unknown. An older one must not end another. */
   coordinatorEpochOf(producerId: number): number {
-    return this.#coordinators.get(producerId) ?? NONE
+    return this.marks.coordinatorEpochOf(producerId)
   }
 
   /** A batch of a transaction lies at `baseOffset`. */
@@ -78,11 +79,19 @@ export class TransactionTable {
     if (!this.#open.has(producerId)) this.#open.set(producerId, baseOffset)
   }
 
+  /** A batch without a sequence lies at `baseOffset` that is no marker. `opens`: it belongs to a transaction. */
+  wroteUnnumbered(producerId: number, epoch: number, baseOffset: number, opens: boolean): void {
+    if (baseOffset < this.#toldTo) return
+    this.marks.add(producerId, baseOffset, epoch, this.coordinatorEpochOf(producerId))
+    if (opens) this.wrote(producerId, baseOffset)
+    this.#toldTo = baseOffset + 1
+  }
+
   /** A marker lies at `offset`. One that ends nothing changes nothing for readers. */
-  ended({ producerId, committed, coordinatorEpoch }: TransactionMarker, offset: number): void {
+  ended({ producerId, producerEpoch, committed, coordinatorEpoch }: TransactionMarker, offset: number): void {
     if (offset < this.#toldTo) return
     this.#toldTo = offset + 1
-    this.#coordinators.set(producerId, coordinatorEpoch)
+    this.marks.add(producerId, offset, producerEpoch, coordinatorEpoch)
     const firstOffset = this.#open.get(producerId)
     if (firstOffset === undefined) return
     this.#open.delete(producerId)
@@ -95,7 +104,7 @@ export class TransactionTable {
 
   /** The producer is forgotten. It has no open transaction. */
   forget(producerId: number): void {
-    this.#coordinators.delete(producerId)
+    this.marks.forget(producerId)
   }
 
   /** Where readers of committed records must stop, given what is committed; -1: nowhere. */
@@ -136,15 +145,20 @@ export class TransactionTable {
 
   /** The log was cut at `endOffset`. False: a marker went that had been committed, and the state must be made anew. */
   truncateTo(endOffset: number): boolean {
-    while ((this.#aborted.at(-1)?.lastOffset ?? NONE) >= endOffset) this.#aborted.pop()
     const open = [...this.#open].filter(([, firstOffset]) => firstOffset < endOffset)
+    for (const { producerId, firstOffset } of this.#aborted.splice(this.#markedFrom(endOffset))) {
+      if (firstOffset < endOffset) open.push([producerId, firstOffset])
+    }
     for (const { producerId, firstOffset, markerOffset } of this.#unsettled) {
       if (markerOffset >= endOffset && firstOffset < endOffset) open.push([producerId, firstOffset])
     }
     this.#unsettled = this.#unsettled.filter(({ markerOffset }) => markerOffset < endOffset)
     this.#open = new Map(open.sort(([, a], [, b]) => a - b))
     this.#toldTo = Math.min(this.#toldTo, endOffset)
-    return endOffset >= this.#settledTo
+    this.marks.truncateTo(endOffset)
+    const exact = endOffset >= this.#settledTo
+    this.#settledTo = Math.min(this.#settledTo, endOffset)
+    return exact
   }
 
   /** Records below `offset` are gone. A transaction that began there stays open until its marker comes. */
@@ -173,21 +187,21 @@ export class TransactionTable {
     this.#open.clear()
     this.#unsettled = []
     this.#aborted = []
-    this.#coordinators.clear()
+    this.marks.clear()
     this.#toldTo = 0
     this.#settledTo = 0
   }
 
   /**
-   * **Shape** counts i32 of open, unsettled and aborted transactions and of coordinators' epochs, what was told and what is settled
-   * i64, then each in this order: producer id i64 and its offsets i64, or its epoch i64.
+   * **Shape** counts i32 of open, unsettled and aborted transactions and of the pairs of `ProducerMarks`, what was told and what is settled
+   * i64, then each in this order: producer id i64 and its offsets i64, or the pair's number i64.
    */
   encode(): Uint8Array {
     const parts = [
       Array.from(this.#open),
       this.#unsettled.map((one) => [one.producerId, one.firstOffset, one.markerOffset]),
       this.#aborted.map((one) => [one.producerId, one.firstOffset, one.lastOffset, one.lastStableOffset]),
-      Array.from(this.#coordinators)
+      this.marks.encode()
     ]
     const bytes = new Uint8Array(HEADER_BYTES + 8 * parts.flat().reduce((sum, entry) => sum + entry.length, 0))
     parts.forEach((part, i) => {
@@ -222,7 +236,8 @@ export class TransactionTable {
     for (let i = readInt32(bytes, 8); i > 0; i--) {
       this.#aborted.push({ producerId: next(), firstOffset: next(), lastOffset: next(), lastStableOffset: next() })
     }
-    for (let i = readInt32(bytes, 12); i > 0; i--) this.#coordinators.set(next(), next())
+    const pairs = Array.from({ length: readInt32(bytes, 12) }, () => [next(), next()] as const)
+    this.marks.decode(pairs, new Map(this.#unsettled.map((one) => [one.producerId, one.markerOffset])))
     assert(at === bytes.length, "an encoded table of transactions must end where the last of them ends")
   }
 

@@ -447,11 +447,8 @@ export const replayProducers = (
   producers: ProducerState = store.producers,
   fromOffset = -1
 ): void => {
-  if (fromOffset < 0) {
-    // Of deleted records the log tells nothing.
-    producers.truncateTo(store.logStartOffset)
-    producers.transactions.clear()
-  }
+  // Of deleted records the log tells nothing. It may start inside of a batch, or of a file.
+  if (fromOffset < 0) producers.truncateTo(firstHeld(store))
   replayFiles(store, producers, fromOffset)
   const buffer = store.context.buffers.lease(BUFFER_BYTES)
   try {
@@ -464,6 +461,12 @@ export const replayProducers = (
   } finally {
     buffer.release()
   }
+  producers.transactions.startAt(store.logStartOffset)
+}
+
+const firstHeld = ({ segments, index, logStartOffset }: PartitionStore): number => {
+  if (segments.files.length > 0) return segments.firstOffset
+  return index.size > 0 ? index.firstOffset : logStartOffset
 }
 
 /** The part of `replayProducers` that lies in files. */
