@@ -7,9 +7,9 @@
  */
 import { endOffset, sizeInBytes, verifyCrc } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { DiskFile } from "../../io/Disk.ts"
-import type { RecoveredStream } from "./LogRecovery.ts"
 import { batchSizeAt, LOG_SUFFIX, segmentName } from "./SegmentFile.ts"
 import type { StoreContext } from "./SegmentsContext.ts"
+import type { RecoveredStream } from "./StreamRecovery.ts"
 
 /** From a `Placed` frame. */
 export interface PlacedWrite {
