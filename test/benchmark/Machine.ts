@@ -2,7 +2,7 @@
  * What this machine has of what the comparison needs. What is missing is a sentence in the report, never a failure.
  */
 import { execFileSync } from "node:child_process"
-import { existsSync, readFileSync } from "node:fs"
+import { existsSync, readFileSync, statSync } from "node:fs"
 import * as os from "node:os"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
@@ -139,4 +139,12 @@ export function residentMb(pid: number): number | undefined {
     // No procfs, or the process is gone.
     return undefined
   }
+}
+
+/** What the device under `folder` has done since the machine started; NaN where the kernel does not say. */
+export function diskWork(folder: string): { readonly writtenMb: number; readonly busyMs: number } {
+  const { dev } = statSync(folder)
+  const path = `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}/stat`
+  const fields = existsSync(path) ? readFileSync(path, "utf8").trim().split(/\s+/) : []
+  return { writtenMb: (Number(fields[6]) * 512) / 1e6, busyMs: Number(fields[9]) }
 }

@@ -11,7 +11,7 @@ import { join } from "node:path"
 import { parseArgs } from "node:util"
 import { freePort } from "../support/BrokerProcess.ts"
 import { prepareTopics, startKafka, startOurs, TOPICS } from "./Candidates.ts"
-import { compileGenerators, type Generators } from "./Machine.ts"
+import { compileGenerators, diskWork, type Generators } from "./Machine.ts"
 import { type Figures, measure, median, ROWS, type Row } from "./Rows.ts"
 
 const SLICE_SECONDS = 5
@@ -40,7 +40,11 @@ async function sustain(row: Row, folder: string, generators: Generators): Promis
     const run = { generators, port: broker.port, seconds: SLICE_SECONDS, warmUpSeconds: 0, topic }
     const slices: Array<Figures> = []
     while (slices.length * SLICE_SECONDS < Number(values.seconds) && hasRoom(folder)) {
-      slices.push({ ...(await measure(row, run)), residentMb: broker.residentMb() ?? Number.NaN })
+      const before = diskWork(folder)
+      const figures = await measure(row, run)
+      const { writtenMb, busyMs } = diskWork(folder)
+      const disk = { writtenMb: writtenMb - before.writtenMb, busyMs: busyMs - before.busyMs }
+      slices.push({ ...figures, ...disk, residentMb: broker.residentMb() ?? Number.NaN })
     }
     return slices
   } finally {
@@ -58,6 +62,8 @@ function render(row: Row, slices: ReadonlyArray<Figures>): string {
   return [
     `${row.title}, each ${SLICE_SECONDS} s\n`,
     line("MB/s", "MBps"),
+    line("disk MB/s", "writtenMb", SLICE_SECONDS),
+    line("disk busy %", "busyMs", 10 * SLICE_SECONDS),
     line("p99 ms", "p99us", 1_000),
     line("longest ms", "maxus", 1_000),
     line("resident MB", "residentMb"),

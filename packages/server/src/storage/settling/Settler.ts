@@ -11,8 +11,8 @@
  * registered dependents (metadata log, votes, …) have moved theirs, is the segment released. Until then recovery finds
  * everything in the WAL and cuts the files where the WAL begins.
  *
- * One fiber, segments in order, each as late as may be (`Lateness`). It yields after each megabyte; syncs run in the thread pool, two at a time at most, since
- * the WAL's own syncs need it more. A failed write or sync leaves the files as they were; the whole segment is rewritten
+ * One fiber, segments in order, each as late as may be (`Lateness`). It yields after each megabyte; syncs run in the thread pool,
+ * few at a time. A failed write or sync leaves the files as they were; the whole segment is rewritten
  * later from the WAL, a sync is never repeated on the same bytes.
  */
 
@@ -47,8 +47,10 @@ export const CARRIED_BYTES_MAX = 64 * 1024
 const CARRIED_SHARE = 1 / 8
 /** Of a segment: so much of backlogs is copied before the segments, for which producers may wait, have their turn again. */
 const BACKLOG_SHARE = 1 / 4
-/** Each holds two pooled buffers and at most one thread of the pool, which has four unless somebody asks for more: two are left to the log's own syncs. */
+/** Each holds two pooled buffers and at most one thread of the pool. Few, for the log's own syncs wait behind theirs at the disk. */
 const PARTITIONS_AT_ONCE = 2
+/** While producers wait for the settler: between its steps lie whole turns of a busy loop, in which the disk would be idle. */
+const PARTITIONS_WHEN_PRESSED = 6
 
 export type SettleError = StorageError | DiskError | WalFailed
 
@@ -344,7 +346,7 @@ const settlePortions = (parts: Parts, sequence: number, portions: ReadonlyArray<
       })
       yield* parts.unsettled.watch(store, settle)
     }),
-    { concurrency: PARTITIONS_AT_ONCE, discard: true }
+    { concurrency: parts.wal.isPressed() ? PARTITIONS_WHEN_PRESSED : PARTITIONS_AT_ONCE, discard: true }
   )
 
 /** Repeats small leftovers at the head of the WAL. What finds no room there goes to files after all. */

@@ -77,8 +77,14 @@ const PART_MAX = 0.95
 const AHEAD_SHARE = 1 / 8
 /** Of the head, written: from here on a spare is worth its place on the disk. */
 const SPARE_SHARE = 1 / 4
-/** Recycled files beyond this are removed. */
+/**
+ * Recycled files beyond this are removed. On a disk with much room only after a quiet time: the next burst would have to fill them
+ * again, and write each of its bytes once more for that.
+ */
 const FREE_MAX = 3
+const SURPLUS_KEPT_FOR = "1 minute"
+/** Much room: so many times the largest log. */
+const ROOM_LOGS = 16
 const RETRY_AFTER_NO_SPACE = "1 second"
 
 /** Codes that time or an operator can heal; a write that is cut short was cut by a full disk. */
@@ -241,7 +247,7 @@ export class WalSegments {
     while (true) {
       const outcome = yield* Effect.result(this.#turn())
       if (outcome._tag === "Success") {
-        if (outcome.success === "idle") yield* this.#signal.wait
+        if (outcome.success === "idle") yield* this.#rest()
         continue
       }
       if (!isShortage(outcome.failure)) return yield* Effect.fail(outcome.failure)
@@ -251,6 +257,17 @@ export class WalSegments {
       yield* Effect.timeoutOption(this.#signal.wait, RETRY_AFTER_NO_SPACE)
     }
   })
+
+  readonly #rest = Effect.fnUntraced(function* (this: WalSegments) {
+    if (this.free.length <= FREE_MAX) return yield* this.#signal.wait
+    if (this.#hasMuchRoom && (yield* Effect.timeoutOption(this.#signal.wait, SURPLUS_KEPT_FOR))._tag === "Some") return
+    while (this.free.length > FREE_MAX && this.#wanted === undefined) yield* this.#removed(this.free.shift()!)
+  })
+
+  get #hasMuchRoom(): boolean {
+    const { directory, segmentBytes, segmentsMax, syncs } = this.#limits
+    return syncs && (this.#disk.space(directory)?.usableBytes ?? 0) >= ROOM_LOGS * segmentsMax * segmentBytes
+  }
 
   /** One small piece of work, or none to do. */
   readonly #turn = Effect.fnUntraced(function* (this: WalSegments): Effect.fn.Return<"worked" | "idle", DiskError> {
@@ -367,7 +384,7 @@ export class WalSegments {
   /** Answers the spare that it has become, if one is wanted. */
   readonly #takeOut = Effect.fnUntraced(function* (this: WalSegments, segment: WalSegmentFile) {
     if (this.#spares.length < SPARES_MAX) return yield* attemptDisk(() => this.#rename(segment))
-    if (this.free.length < FREE_MAX) {
+    if (this.free.length < FREE_MAX || this.#hasMuchRoom) {
       const path = this.#disk.join(this.#limits.directory, freeName(segment.sequence))
       yield* attemptDisk(() => this.#disk.rename(segment.path, path))
       segment.path = path
