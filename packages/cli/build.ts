@@ -103,6 +103,25 @@ const codecThread: Plugin = {
   }
 }
 
+/**
+ * What a chunk uses of the two large ones is taken once, when it is loaded. Otherwise each use is a look-up among a thousand exports and
+ * a call of a getter, which V8 cannot see through. Both are whole by then, and the only export that is ever assigned anew is so by
+ * simulations alone (`io/Runtime`).
+ */
+const takenOnce: Plugin = {
+  name: "taken-once",
+  renderChunk: (whole) =>
+    ["require_line", "require_node"].reduce((code, chunk) => {
+      const uses = new RegExp(`\\b${chunk}\\.([\\w$]+)`, "g")
+      const names = new Set(Array.from(code.matchAll(uses), ([, name]) => name))
+      const taken = [...names].map((name) => `const ${chunk}_${name} = ${chunk}.${name};`).join("")
+      const loaded = new RegExp(`^const ${chunk} = require\\(.*$`, "m")
+      if (names.size > 0 && !loaded.test(code))
+        throw new Error(`A chunk uses ${chunk}, and it is not seen where it loads it.`)
+      return code.replace(uses, `${chunk}_$1`).replace(loaded, (line) => line + taken)
+    }, whole)
+}
+
 const consoleModules: Array<string> = []
 
 /** The web console: texts in a chunk that is loaded when somebody opens it. */
@@ -124,7 +143,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       !TAKEN.has(id) &&
       !LATE.has(id) &&
       (id.startsWith("node:") || builtinModules.includes(id) || NATIVE_EXTRAS.includes(id)),
-    plugins: [builtins, lateBuiltins, codecThread, consoleFiles],
+    plugins: [builtins, lateBuiltins, codecThread, consoleFiles, takenOnce],
     treeshake: true,
     // hdr-histogram-js names zlib in an eval, for encodings that the benchmark does not use.
     checks: { eval: false },

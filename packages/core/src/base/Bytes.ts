@@ -30,7 +30,10 @@ export function readUint32(bytes: Uint8Array, pos: number): number {
 }
 
 export function readInt64(bytes: Uint8Array, pos: number): number {
-  return readInt32(bytes, pos) * TWO_32 + (readInt32(bytes, pos + 4) >>> 0)
+  const high = readInt32(bytes, pos)
+  const low = readInt32(bytes, pos + 4)
+  // What fits 32 bits stays an integer to the runtime: a product would be a double, and every field that gets one a box.
+  return high === low >> 31 ? low : high * TWO_32 + (low >>> 0)
 }
 
 export function writeInt16(bytes: Uint8Array, pos: number, value: number): void {

@@ -32,7 +32,7 @@ export class LeaderEpochs {
   }
   /** The newest epoch, -1 when there is none. */
   get latestEpoch(): number {
-    return this.#epochs[this.#epochs.length - 1] ?? -1
+    return this.#epochs.length === 0 ? -1 : this.#epochs[this.#epochs.length - 1]!
   }
   /** The newest epoch that began with an unclean election, -1 for none. */
   get uncleanEpoch(): number {
@@ -40,7 +40,7 @@ export class LeaderEpochs {
   }
   /** Where the newest epoch began. */
   get latestStart(): number {
-    return this.#starts[this.#starts.length - 1] ?? -1
+    return this.#starts.length === 0 ? -1 : this.#starts[this.#starts.length - 1]!
   }
 
   /** The oldest epoch that is known, -1 when there is none. */
@@ -97,7 +97,7 @@ export class LeaderEpochs {
 
   /** The smallest known epoch > `epoch`; -1 when there is none. */
   firstAfter(epoch: number): number {
-    return this.#epochs[this.#countTo(epoch)] ?? -1
+    return epoch >= this.latestEpoch ? -1 : (this.#epochs[this.#countTo(epoch)] ?? -1)
   }
 
   /** Where `epoch`, or the place in the order where it would stand, ends: the start of the next epoch or the log end. */

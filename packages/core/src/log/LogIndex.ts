@@ -14,6 +14,7 @@ import { assert } from "../base/Assert.ts"
 
 const ENTRY_BYTES = 24
 const CAPACITY_MIN = 4
+const NEAR_END = 8
 const U32_MAX = 4_294_967_295
 
 const EMPTY_F64 = new Float64Array(0)
@@ -25,6 +26,7 @@ export class LogIndex {
   /** Entries [head, tail) of the block are in use. */
   #head = 0
   #tail = 0
+  #capacity = 0
   #originOffset = 0
   #originAddress = 0
   /** Position in the block from which addresses rise with offsets. */
@@ -50,7 +52,7 @@ export class LogIndex {
   }
 
   append(baseOffset: number, endOffset: number, address: number, length: number, maxTimestamp: number): void {
-    if ((this.#tail + 1) * ENTRY_BYTES > this.#f64.byteLength) this.#makeRoom()
+    if (this.#tail === this.#capacity) this.#makeRoom()
     if (this.#tail === this.#head) {
       this.#head = this.#tail = this.#risingFrom = 0
       this.#originOffset = baseOffset
@@ -96,6 +98,8 @@ export class LogIndex {
   indexOf(offset: number): number {
     let low = 0
     let high = this.size
+    // Most readers are at the end, and the way there leads through memory that nobody has touched for long.
+    if (high > NEAR_END && this.endOffsetOf(high - NEAR_END) <= offset) low = high - NEAR_END
     while (low < high) {
       const middle = (low + high) >>> 1
       if (this.endOffsetOf(middle) <= offset) low = middle + 1
@@ -139,6 +143,7 @@ export class LogIndex {
     if (this.#f64.byteLength > CAPACITY_MIN * ENTRY_BYTES) {
       this.#f64 = EMPTY_F64
       this.#u32 = EMPTY_U32
+      this.#capacity = 0
     }
   }
 
@@ -150,7 +155,7 @@ export class LogIndex {
 
   #makeRoom(): void {
     const used = this.size
-    const capacity = this.#f64.byteLength / ENTRY_BYTES
+    const capacity = this.#capacity
     // Half of it free in front: reuse the block. Otherwise twice the size.
     const target = used * 2 <= capacity && capacity > 0 ? this.#f64 : undefined
     const buffer =
@@ -164,6 +169,7 @@ export class LogIndex {
     else u32.set(this.#u32.subarray(from * 2, end * 2))
     this.#f64 = f64
     this.#u32 = u32
+    this.#capacity = f64.byteLength / ENTRY_BYTES
     this.#risingFrom = this.risingFrom
     this.#head = 0
     this.#tail = used

@@ -5,6 +5,7 @@
  *
  * No answer is waited for longer than `WAIT_MS_MAX`: a frame may be lost, and the others are not to wait until it is sent again.
  */
+import { empty } from "../base/Lists.ts"
 import type { Point } from "../replication/Point.ts"
 
 export const FLIGHTS_MAX = 2
@@ -61,11 +62,12 @@ export class Flights<H> {
   /** The flights that were begun are complete. */
   over(nowMs: number): void {
     for (const peer of this.#leaving) {
-      if (peer.last !== undefined) peer.unanswered.push({ ...peer.last, untilMs: nowMs + WAIT_MS_MAX })
+      if (peer.last !== undefined)
+        peer.unanswered.push({ sender: peer.last.sender, end: peer.last.end, untilMs: nowMs + WAIT_MS_MAX })
       peer.isLeaving = false
       peer.last = undefined
     }
-    this.#leaving.length = 0
+    empty(this.#leaving)
   }
 
   /** When something may leave for a peer that must wait now, if it answers nothing. */

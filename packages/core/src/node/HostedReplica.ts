@@ -59,6 +59,8 @@ export class HostedReplica<D, S extends ReplicaShell<D> = ReplicaShell<D>> {
   readonly reports = new Map<string, PartitionReport>()
   /** Of its machine, in the heap of its `Hosting`. */
   deadline: DeadlineHandle<HostedReplica<D, S>> | undefined
+  /** It has had an input since that was looked at. */
+  isTouched = false
   /** The node no longer holds it; what still comes for it is nobody's. */
   dropped = false
 

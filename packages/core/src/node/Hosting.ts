@@ -11,8 +11,10 @@
  * **Driving it** hand in inputs in their order (`applied`, `receive`, `durable`, …), then call `pump`: it handles what the
  * machines have said and sends what can be sent, in slices. One timer for `nextDeadline`, which calls `tick` and `pump`.
  */
+
 import { assert } from "../base/Assert.ts"
 import { DeadlineHeap } from "../base/DeadlineHeap.ts"
+import { empty } from "../base/Lists.ts"
 import type { PartitionReport, Report } from "../controller/Messages.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
@@ -95,7 +97,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** Nothing that a machine waits for from now on ends sooner. */
   readonly #soonestMs: number
   /** Had an input since their deadline was looked at. */
-  readonly #touched = new Set<HostedReplica<D, S>>()
+  readonly #touched: Array<HostedReplica<D, S>> = []
   readonly #telling = new Telling<HostedReplica<D, S>>(() => this.hosted.values())
   #image: MetadataImage
 
@@ -208,7 +210,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     if ((this.#since.get(key) ?? 0) > this.#image.offset) return
     this.#remove(hosted)
     this.#telling.forget(hosted)
-    this.#touched.add(hosted)
+    this.touched(hosted)
     for (const peers of this.#sendable.values()) peers.delete(hosted)
     this.#promised.set(key, hosted.replica.promised)
     this.#dropped.add(key)
@@ -221,7 +223,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   #assign(topic: TopicImage, partition: PartitionImage): void {
     const hosted = this.get(topic.topicId, partition.partition)
     if (hosted === undefined) return
-    this.#touched.add(hosted)
+    this.touched(hosted)
     const minInSync = this.#ports.minInSync(topic)
     hosted.replica.assign(this.#host.nowMs(), assignmentOf(this.#image, partition, this.#host, minInSync))
   }
@@ -318,12 +320,13 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   #sendAll(): boolean {
     let any = false
     for (const [peer, replicas] of this.#sendable) {
-      if (this.#wasAskedEnough(peer) || !this.#flights.mayLeave(this.#host.nowMs(), peer)) continue
+      const nowMs = this.#host.nowMs()
+      if (this.#wasAskedEnough(peer) || !this.#flights.mayLeave(nowMs, peer)) continue
       this.#sendable.delete(peer)
       any = true
       for (const hosted of replicas) {
         if (this.#wasAskedEnough(peer)) this.sendable(hosted, peer)
-        else this.#sendTo(hosted, peer)
+        else this.#sendTo(nowMs, hosted, peer)
       }
     }
     return any
@@ -333,11 +336,10 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     return (this.#questions.get(peer) ?? 0) >= QUESTIONS_MAX
   }
 
-  #sendTo(hosted: HostedReplica<D, S>, peer: number): void {
+  #sendTo(nowMs: number, hosted: HostedReplica<D, S>, peer: number): void {
     const { replica, shell } = hosted
-    this.#touched.add(hosted)
+    this.touched(hosted)
     for (;;) {
-      const nowMs = this.#host.nowMs()
       const plan = replica.planSend(nowMs, peer, shell.tailOffset())
       if (plan === undefined) return
       const read = shell.read(plan)
@@ -357,7 +359,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   receive(message: ReplicaMessage<D>): void {
     const hosted = this.get(message.topicId, message.partition)
     if (hosted !== undefined) {
-      this.#touched.add(hosted)
+      this.touched(hosted)
       return hosted.replica.receive(this.#host.nowMs(), message)
     }
     this.#host.cover("message for a replica that is not here")
@@ -367,7 +369,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** All writes of the replica up to `sequence` survive a crash. One that has been dropped meanwhile hears nothing of it. */
   durable(hosted: HostedReplica<D, S>, sequence: number): void {
     if (hosted.dropped) return
-    this.#touched.add(hosted)
+    this.touched(hosted)
     hosted.replica.durable(this.#host.nowMs(), sequence)
   }
 
@@ -375,7 +377,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   promise(topicId: string, partition: number, epoch: number, reply: PromiseReply): boolean {
     const hosted = this.get(topicId, partition)
     if (hosted === undefined) return false
-    this.#touched.add(hosted)
+    this.touched(hosted)
     const outcome = hosted.replica.promise(this.#host.nowMs(), epoch)
     if (outcome._tag === "Refused") {
       this.#host.cover("promise refused")
@@ -401,7 +403,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   handOver(topicId: string, partition: number, epoch: number, target: number): void {
     const hosted = this.get(topicId, partition)
     if (hosted?.replica.epoch !== epoch) return
-    this.#touched.add(hosted)
+    this.touched(hosted)
     hosted.replica.handOver(this.#host.nowMs(), target)
   }
 
@@ -409,7 +411,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const nowMs = this.#host.nowMs()
     for (const hosted of this.hosted.values()) {
       if (hosted.replica.role !== "leader") continue
-      this.#touched.add(hosted)
+      this.touched(hosted)
       hosted.replica.disconnected(nowMs, node)
     }
   }
@@ -418,7 +420,9 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   /** The shell gave this replica an input of its own (an append): its deadline may be another one. */
   touched(hosted: HostedReplica<D, S>): void {
-    this.#touched.add(hosted)
+    if (hosted.isTouched) return
+    hosted.isTouched = true
+    this.#touched.push(hosted)
   }
 
   tick(): void {
@@ -427,17 +431,18 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     for (let due = this.#deadlines.popExpired(nowMs); due !== undefined; due = this.#deadlines.popExpired(nowMs)) {
       due.deadline = undefined
       due.replica.tick(nowMs)
-      this.#touched.add(due)
+      this.touched(due)
     }
   }
 
   /**
    * Costs what has had an input since the last call: an idle replica costs nothing. A deadline that moves away is left where it is:
-   * the replica is then looked at too early, once, instead of at each of its inputs.
+   * the replica is then looked at too early, once, instead of at each of its inputs. Deadlines within one `grainMs` are met together, at its end.
    */
-  nextDeadline(): number {
+  nextDeadline(grainMs = 0): number {
     this.#followDeadlines()
     let deadline = this.#deadlines.nextDeadline()
+    if (grainMs > 0) deadline = Math.ceil(deadline / grainMs) * grainMs
     for (const peer of this.#sendable.keys()) {
       deadline = Math.min(deadline, this.#wasAskedEnough(peer) ? this.#host.nowMs() : this.#flights.leavesAtMs(peer))
     }
@@ -447,6 +452,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   #followDeadlines(): void {
     const soonMs = this.#host.nowMs() + this.#soonestMs
     for (const hosted of this.#touched) {
+      hosted.isTouched = false
       const known = hosted.deadline
       if (hosted.dropped) {
         if (known !== undefined) this.#deadlines.remove(known)
@@ -460,7 +466,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
         if (due < Number.POSITIVE_INFINITY) hosted.deadline = this.#deadlines.add(due, hosted)
       } else if (due < known.deadline) this.#deadlines.move(known, due)
     }
-    this.#touched.clear()
+    empty(this.#touched)
   }
 
   /** Whether the replica here takes requests as the partition's leader. */

@@ -135,7 +135,9 @@ export class Reader {
   /** A number; a bigint only when the value lies beyond 2^53 (typed as number because the hot path never meets one). */
   int64(): number {
     const high = this.int32()
-    const low = this.int32() >>> 0
+    const small = this.int32()
+    if (high === small >> 31) return small
+    const low = small >>> 0
     const value = high * 4294967296 + low
     if (Number.isSafeInteger(value)) return value
     return ((BigInt(high) << 32n) | BigInt(low)) as unknown as number

@@ -63,6 +63,7 @@ export class Writer {
   /** Forget the unfinished message. */
   reset(): this {
     this.pos = this.start
+    if (this.foreign.length === 0) return this
     this.foreign = []
     this.cuts = []
     this.foreignBytes = 0
@@ -72,9 +73,8 @@ export class Writer {
   /** The message as parts in order; the writer is ready for the next one. */
   finish(): Array<Uint8Array> {
     const { bytes, start, cuts, foreign } = this
-    const parts: Array<Uint8Array> = []
-    if (foreign.length === 0) parts.push(bytes.subarray(start, this.pos))
-    else {
+    const parts: Array<Uint8Array> = foreign.length === 0 ? [bytes.subarray(start, this.pos)] : []
+    if (foreign.length > 0) {
       let from = start
       for (let i = 0; i < foreign.length; i++) {
         const cut = start + cuts[i]!

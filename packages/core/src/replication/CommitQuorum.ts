@@ -23,10 +23,12 @@ export interface Held {
 
 /** The `rank`-th greatest, 1 for the greatest; `NOT_HELD` where there are fewer. Allocates nothing: it is asked for with each answer. */
 export const greatest = (offsets: ReadonlyArray<number>, rank: number): number => {
-  for (const offset of offsets) {
+  for (let i = 0; i < offsets.length; i++) {
+    const offset = offsets[i]!
     let greater = 0
     let notLess = 0
-    for (const other of offsets) {
+    for (let k = 0; k < offsets.length; k++) {
+      const other = offsets[k]!
       if (other > offset) greater++
       if (other >= offset) notLess++
     }

@@ -98,7 +98,7 @@ export class InSyncSet<D> {
 
   #report(assignment: Assignment): void {
     const isr = this.#members
-    if (this.#reported !== undefined && isr.join() === this.#reported.join()) return
+    if (isr === this.#reported || isr.join() === this.#reported?.join()) return
     this.#reported = isr
     this.#reportAtMs = Number.POSITIVE_INFINITY
     // Rule 30: a report names the version that it speaks of.

@@ -113,7 +113,10 @@ export class Leader<D> {
    * the newer directory comes later in the assignment, and the old one is not there to answer.
    */
   progress(node: number): FollowerProgress | undefined {
-    return this.#followers.findLast((follower) => follower.replica.node === node)
+    for (let i = this.#followers.length - 1; i >= 0; i--) {
+      if (this.#followers[i]!.replica.node === node) return this.#followers[i]
+    }
+    return undefined
   }
 
   /** The same epoch, another set, another version or another `minInSync`: recomputed at once (rule 6). */
@@ -160,7 +163,7 @@ export class Leader<D> {
     const { log } = this.#seat
     const { verified } = message
     assert(
-      verified.offset <= log.start.offset || log.contains(verified),
+      verified.offset <= log.watermarks.logStartOffset || log.contains(verified),
       "what was verified against this leader must be in its log"
     )
     follower.acknowledged(nowMs, message, this.#seat.options)
@@ -226,7 +229,7 @@ export class Leader<D> {
       from,
       limit,
       maxBytes: Math.max(0, options.inflightBytesMax - follower.inflightBytes),
-      atStart: from === log.start.offset,
+      atStart: from === log.watermarks.logStartOffset,
       bulk,
       watermarkOnly: limit === from
     }
@@ -322,7 +325,7 @@ export class Leader<D> {
   }
 
   /** Rule 1: how far a follower holds the log, if it holds this epoch's marker. */
-  #offsetOf(follower: FollowerProgress): number {
+  readonly #offsetOf = (follower: FollowerProgress): number => {
     const { match } = follower
     return match !== undefined && match.epoch === this.epoch ? match.offset : NOT_HELD
   }
@@ -359,7 +362,7 @@ export class Leader<D> {
     if (settled) this.#watch.settled()
     else this.#watch.uncommitted(nowMs)
     this.#watch.heard(nowMs, this.#assignment, this.#followers)
-    this.#inSync.update(nowMs, this.#assignment, this.#followers, (follower) => this.#offsetOf(follower))
+    this.#inSync.update(nowMs, this.#assignment, this.#followers, this.#offsetOf)
     this.#offerLearners(nowMs)
     this.#offerHandOver()
   }
@@ -370,6 +373,8 @@ export class Leader<D> {
    */
   #startWithAll(): void {
     const { log } = this.#seat
+    // Nobody has told of more than is known to be held.
+    if (this.#heldStart === log.watermarks.logStartOffset && this.#startHeard <= this.#heldStart) return
     log.startAt(Math.min(this.#startHeard, log.watermarks.highWatermark))
     for (let i = 0; i < this.#counted.length; i++) {
       this.#offsets[i] = this.#counted[i]?.logStartHeld ?? log.durableStart

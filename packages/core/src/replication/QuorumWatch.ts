@@ -4,7 +4,7 @@
  * set that is smaller than Q is not a fault of the leader.
  */
 import type { Assignment } from "./Assignment.ts"
-import { quorumOf } from "./CommitQuorum.ts"
+import { greatest, quorumOf } from "./CommitQuorum.ts"
 import type { FollowerProgress } from "./FollowerProgress.ts"
 import type { Seat } from "./Seat.ts"
 
@@ -49,9 +49,9 @@ export class QuorumWatch<D> {
     const size = assignment.counted.length
     const others = quorumOf(size, assignment.minInSync) - 1
     if (others <= 0) return Number.POSITIVE_INFINITY
-    const heard = followers.filter((one) => one.counted).map((one) => Math.max(one.lastHeardMs, since))
-    heard.sort((a, b) => b - a)
-    return (heard[others - 1] ?? since) + this.#seat.options.lagTimeMaxMs
+    const heard: Array<number> = []
+    for (const one of followers) if (one.counted) heard.push(one.lastHeardMs)
+    return Math.max(since, greatest(heard, others)) + this.#seat.options.lagTimeMaxMs
   }
 
   #report(lacking: boolean): void {

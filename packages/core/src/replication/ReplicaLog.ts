@@ -26,6 +26,8 @@ export class ReplicaLog<D> {
   readonly writes: WriteSequence
   readonly #sink: WriteSink<D>
   readonly #noteOffsets: number
+  /** Asked for many times between two writes, and only a write moves it. */
+  #end: Point
   #promised: number
   #notedHighWatermark: number
   /** The write that moved the log start last, and where a crash would leave it until that is durable. */
@@ -42,6 +44,7 @@ export class ReplicaLog<D> {
     this.#promised = Math.max(recovered.promised, this.markers.latestEpoch)
     this.#notedHighWatermark = recovered.highWatermark
     this.#startBefore = recovered.logStartOffset
+    this.#end = this.#endNow()
     this.writes = new WriteSequence(this.end)
   }
 
@@ -51,7 +54,7 @@ export class ReplicaLog<D> {
   }
   /** Where the log ends: the newest marker's epoch and the log end offset. */
   get end(): Point {
-    return { epoch: this.markers.latestEpoch, offset: this.watermarks.logEndOffset }
+    return this.#end
   }
   /** Where the log begins: the epoch that is in force at the log start. */
   get start(): Point {
@@ -85,6 +88,7 @@ export class ReplicaLog<D> {
   appendOwn(count: number): number {
     const base = this.watermarks.logEndOffset
     this.watermarks.appended(base, base + count)
+    this.#end = this.#endNow()
     return this.writes.enqueue(this.end, undefined)
   }
 
@@ -157,7 +161,11 @@ export class ReplicaLog<D> {
 
   /** Where the log starts after a crash, at least. */
   get durableStart(): number {
-    return this.writes.durableSequence >= this.#startSequence ? this.start.offset : this.#startBefore
+    return this.writes.durableSequence >= this.#startSequence ? this.watermarks.logStartOffset : this.#startBefore
+  }
+
+  #endNow(): Point {
+    return { epoch: this.markers.latestEpoch, offset: this.watermarks.logEndOffset }
   }
 
   #highWatermarkFell(): void {
@@ -165,6 +173,7 @@ export class ReplicaLog<D> {
   }
 
   #write(write: ReplicaWrite<D>, promise: PromiseAnswer | undefined): number {
+    this.#end = this.#endNow()
     const sequence = this.writes.enqueue(this.end, promise)
     this.#sink(sequence, write)
     return sequence

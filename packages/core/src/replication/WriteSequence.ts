@@ -7,7 +7,9 @@
  *
  * Bounded: beyond `PENDING_MAX` a write shares the entry of the one before it, so that both become durable together.
  */
+
 import { assert } from "../base/Assert.ts"
+import { empty } from "../base/Lists.ts"
 import { comparePoints, minPoint, NOWHERE, type Point } from "./Point.ts"
 
 export const PENDING_MAX = 1024
@@ -104,7 +106,7 @@ export class WriteSequence {
       this.#durablePosition = write.position
       if (write.promise !== undefined) answers = [...answers, write.promise]
     }
-    if (count === this.#pending.length) this.#pending.length = 0
+    if (count === this.#pending.length) empty(this.#pending)
     else this.#pending.splice(0, count)
     return answers
   }

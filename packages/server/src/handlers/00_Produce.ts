@@ -174,9 +174,10 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
   }
 
   #misses({ topicData }: ProduceRequest): boolean {
-    return topicData.some(({ name, topicId, partitionData }) =>
-      partitionData.some(({ index }) => isMiss(this.#find(name, topicId, index)))
-    )
+    for (const { name, topicId, partitionData } of topicData) {
+      for (const { index } of partitionData) if (isMiss(this.#find(name, topicId, index))) return true
+    }
+    return false
   }
 
   #find(name: string, topicId: string, index: number): Partition | ErrorCode {
@@ -372,8 +373,8 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
   }
 
   /** Puts the leaders into the answers that need them. Their addresses are a field of the response. */
-  #leaders(): Partially<ProduceResponse> {
-    if (this.#request.apiVersion < LEADERS_FROM) return {}
+  #leaders(): Partially<ProduceResponse>["nodeEndpoints"] {
+    if (this.#request.apiVersion < LEADERS_FROM) return undefined
     const leaders = new CurrentLeaders(this.#services.image(), this.#request.connection.listener)
     for (const { name = "", topicId = ZERO_UUID, partitionResponses } of this.#topics) {
       for (const answer of partitionResponses) {
@@ -382,7 +383,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
         if (currentLeader !== undefined) answer.currentLeader = currentLeader
       }
     }
-    return { nodeEndpoints: leaders.endpoints }
+    return leaders.endpoints
   }
 
   #refuseBatch(answer: PartitionAnswer, refused: RefusedBatch): void {
@@ -435,7 +436,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
       encodeResponseFrame(ProduceApi, request.apiVersion, request.correlationId, {
         responses: this.#topics,
         throttleTimeMs: this.#throttleMs,
-        ...(this.#ledElsewhere ? this.#leaders() : undefined)
+        nodeEndpoints: this.#ledElsewhere ? this.#leaders() : undefined
       })
     )
     const { writtenMicros, durableMicros } = proposer.times

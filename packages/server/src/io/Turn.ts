@@ -9,6 +9,7 @@
  *
  * It deliberately has no timer and no order of importance. Also here: the monotonic clock of the data path.
  */
+import { empty } from "@chronik-effect/core/base/Lists.ts"
 import { runtime } from "./Runtime.ts"
 
 /** Something that wants to run once at the end of the turn. `turn` must not throw. */
@@ -41,7 +42,7 @@ export class Turn {
       const batch = this.waiting
       this.waiting = this.spare
       for (let i = 0; i < batch.length; i++) batch[i]!.turn()
-      batch.length = 0
+      empty(batch)
       this.spare = batch
     }
     this.scheduled = false

@@ -216,15 +216,17 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     const { from, limit, node } = plan
     if (limit <= from) return NOTHING
     const warm = this.#warm.get(node)
-    if (warm !== undefined && warm.read === undefined) return undefined
-    this.#warm.delete(node)
-    if (warm?.read !== undefined) {
+    if (warm !== undefined) {
+      if (warm.read === undefined) return undefined
+      this.#warm.delete(node)
       if (warm.from === from) return logRead(warm.read, limit)
       release(warm.read)
     }
     const isHistory = from < this.partition.highWatermark
     const { history, throttle } = this.#parts
     if (isHistory && (throttle?.holdsBack(this, node) || !history.mayRead(this, node))) return undefined
+    const newest = isHistory ? undefined : this.#newest(from, limit)
+    if (newest !== undefined) return newest
     const read = this.#store.read(from, limit, Math.min(plan.maxBytes, PIECE_BYTES), true)
     if (isHistory) history.wasRead(this, node, read.bytes)
     if (read.cold !== undefined) {
@@ -242,6 +244,19 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       return true
     })
     return undefined
+  }
+
+  /** What a follower nearly always lacks: the one batch that was appended last, which lies in the ring. */
+  #newest(baseOffset: number, endOffset: number): LogRead<Uint8Array> | undefined {
+    const { index } = this.#store
+    const i = index.size - 1
+    if (i < 0 || index.baseOffset(i) !== baseOffset || index.endOffsetOf(i) !== endOffset) return undefined
+    const { wal } = this.#parts
+    const data = wal.view(index.address(i), index.length(i))
+    const lease = data && wal.lease(index.address(i))
+    if (data === undefined || lease === undefined) return undefined
+    const batch = { epoch: partitionLeaderEpoch(data, 0), baseOffset, endOffset, data }
+    return { batches: [batch], bytes: data.length, release: lease.release }
   }
 
   readable(peer: number): void {
@@ -376,7 +391,7 @@ const logRead = (read: Read, limit: number): LogRead<Uint8Array> => {
       const size = sizeInBytes(slice, at)
       const endOffset = endOffsetOf(slice, at)
       if (endOffset <= limit) {
-        const data = slice.subarray(at, at + size)
+        const data = size === slice.length ? slice : slice.subarray(at, at + size)
         batches.push({ epoch: partitionLeaderEpoch(slice, at), baseOffset: baseOffsetOf(slice, at), endOffset, data })
         bytes += size
       }

@@ -26,6 +26,9 @@ import type { PartitionReplica } from "./PartitionReplica.ts"
 import { lookAgain, type Pause } from "./Pause.ts"
 import type { ReplicaWrites } from "./ReplicaWrites.ts"
 
+/** What many partitions have to say within so long, such as a high watermark that no record has carried, is one message and one timer. */
+const GRAIN_MS = 10
+
 export interface ReplicationHost extends NodeHost {
   readonly alarm: (ring: () => void) => Alarm
 }
@@ -148,7 +151,7 @@ export class Replication implements Turnable {
     this.#scheduled = false
     this.#history.look()
     if (this.hosting.pump()) this.onRest()
-    this.#alarm.set(this.hosting.nextDeadline())
+    this.#alarm.set(this.hosting.nextDeadline(GRAIN_MS))
   }
 
   /** Something was heard of the controller: whoever waits for that goes on. */

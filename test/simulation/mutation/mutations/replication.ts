@@ -37,7 +37,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         file: `${REPLICATION}/Leader.ts`,
-        find: "verified.offset <= log.start.offset || log.contains(verified)",
+        find: "verified.offset <= log.watermarks.logStartOffset || log.contains(verified)",
         replace: "verified.offset >= -1"
       }
     ],
