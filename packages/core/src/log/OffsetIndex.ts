@@ -47,14 +47,23 @@ export class OffsetIndex {
 
   /** The last entry whose batch ends at or before `offset`; -1 when there is none. Scan forward from its position. */
   entryBefore(offset: number): number {
+    return this.#last((i) => this.lastOffset(i) <= offset)
+  }
+
+  #last(holds: (entry: number) => boolean): number {
     let low = 0
     let high = this.size
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (this.lastOffset(middle) <= offset) low = middle + 1
+      if (holds(middle)) low = middle + 1
       else high = middle
     }
     return low - 1
+  }
+
+  /** The last entry whose batch begins at or before `position`; -1 when there is none. */
+  entryAt(position: number): number {
+    return this.#last((i) => this.position(i) <= position)
   }
 
   /** Keeps the entries of batches that begin before `endPosition`. */

@@ -203,6 +203,10 @@ class PendingFetch implements Turnable {
   }
 
   #look(): ReadonlyArray<Look> {
+    const looks = lookAll(this.#looking, this.#context.targets, this.#request.maySendAhead)
+    // A span does not outlive this callback, and a cold read does.
+    if (!looks.some(({ read }) => read?.span) || !looks.some(({ read }) => read?.cold)) return looks
+    releaseLooks(looks)
     return lookAll(this.#looking, this.#context.targets)
   }
 
@@ -302,7 +306,7 @@ class PendingFetch implements Turnable {
       request.apiVersion >= LEADERS_FROM && looks.some(isLedElsewhere)
         ? new CurrentLeaders(this.#services.image(), request.connection.listener)
         : undefined
-    const { responses, leases, bytes, errorCode } = answerWith(
+    const { responses, leases, spans, bytes, errorCode } = answerWith(
       looks,
       this.#context,
       this.#looking.committedOnly,
@@ -311,15 +315,14 @@ class PendingFetch implements Turnable {
     this.#services.rounds.answered(bytes)
     this.#measure(bytes, errorCode, looks[0]?.partition)
     const { sessionId } = this.#context
-    request.respond(
-      encodeResponseFrame(FetchApi, request.apiVersion, request.correlationId, {
-        sessionId,
-        responses,
-        ...(leaders === undefined ? undefined : { nodeEndpoints: leaders.endpoints }),
-        throttleTimeMs: quotas.active.time ? quotas.timeThrottleMs(request) : 0
-      }),
-      leases
-    )
+    const parts = encodeResponseFrame(FetchApi, request.apiVersion, request.correlationId, {
+      sessionId,
+      responses,
+      nodeEndpoints: leaders?.endpoints,
+      throttleTimeMs: quotas.active.time ? quotas.timeThrottleMs(request) : 0
+    })
+    if (spans === undefined) request.respond(parts, leases)
+    else spans.respond(request, parts, leases)
   }
 }
 

@@ -17,6 +17,7 @@ import type { Read } from "../storage/log/PartitionStore.ts"
 import type { CurrentLeaders } from "./CurrentLeaders.ts"
 import { type Look, releaseLooks } from "./FetchLook.ts"
 import type { FetchContext } from "./FetchSessions.ts"
+import { FetchSpans } from "./FetchSpans.ts"
 
 type TopicAnswer = Partially<FetchResponse["responses"][number]>
 type PartitionAnswer = NonNullable<TopicAnswer["partitions"]>[number]
@@ -28,6 +29,8 @@ export interface FetchAnswer {
   readonly responses: ReadonlyArray<TopicAnswer>
   /** Owned by whoever has the answer now. */
   readonly leases: ReadonlyArray<Lease>
+  /** Some of the records are stand-ins: it must be answered by this. */
+  readonly spans: FetchSpans | undefined
   /** Of records. */
   readonly bytes: number
   /** The first one of a partition. */
@@ -49,6 +52,7 @@ export const answerWith = (
   leaders?: CurrentLeaders
 ): FetchAnswer => {
   const leases: Array<Lease> = []
+  let spans: FetchSpans | undefined
   let bytes = 0
   let errorCode: ErrorCode = ErrorCode.NONE
   const topics = new Map<string, { topic: string; topicId: string; partitions: Array<PartitionAnswer> }>()
@@ -71,13 +75,15 @@ export const answerWith = (
       topic = { topic: target.topic, topicId: target.topicId, partitions: [] }
       topics.set(target.topic + target.topicId, topic)
     }
-    const answer = answerOf(look, recordsOf(look, leases), committedOnly)
+    if (read?.span !== undefined) spans ??= new FetchSpans()
+    const records = read?.span === undefined ? recordsOf(look, leases) : spans!.standIn(read.span)
+    const answer = answerOf(look, records, committedOnly)
     const currentLeader = isLedElsewhere(look)
       ? leaders?.of({ name: target.topic, topicId: target.topicId }, target.partition)
       : undefined
     topic.partitions.push(currentLeader === undefined ? answer : { ...answer, currentLeader })
   }
-  return { responses: [...topics.values()], leases, bytes, errorCode }
+  return { responses: [...topics.values()], leases, spans, bytes, errorCode }
 }
 
 /**

@@ -8,6 +8,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { Partition } from "../replication/Partition.ts"
 import type { Partitions } from "../replication/Partitions.ts"
+import { readSpan } from "../storage/log/FileSpan.ts"
 import type { Read } from "../storage/log/PartitionStore.ts"
 import type { Refusal } from "./access/RecordAccess.ts"
 import type { FetchTarget } from "./FetchSessions.ts"
@@ -41,15 +42,16 @@ export interface Looking {
   readonly refusals: (() => Refusal) | undefined
 }
 
-/** KIP-74: in the order of the request, within `maxBytes` but for the first batch that there is. */
-export const lookAll = (looking: Looking, targets: ReadonlyArray<FetchTarget>): ReadonlyArray<Look> => {
+/** KIP-74: in the order of the request, within `maxBytes` but for the first batch that there is. `spans`: records may stay in their files. */
+export const lookAll = (looking: Looking, targets: ReadonlyArray<FetchTarget>, spans = false): ReadonlyArray<Look> => {
   const looks: Array<Look> = []
   let left = looking.maxBytes
   let any = false
   const mayNot = looking.refusals?.()
   for (const target of targets) {
     const refused = mayNot === undefined ? ErrorCode.NONE : mayNot(target)
-    const look = refused === ErrorCode.NONE ? lookAt(looking, target, left, !any) : failed(target, undefined, refused)
+    const look =
+      refused === ErrorCode.NONE ? lookAt(looking, target, left, !any, spans) : failed(target, undefined, refused)
     looks.push(look)
     if (look.read !== undefined && look.read.bytes > 0) {
       any = true
@@ -59,7 +61,7 @@ export const lookAll = (looking: Looking, targets: ReadonlyArray<FetchTarget>): 
   return looks
 }
 
-const lookAt = (looking: Looking, target: FetchTarget, left: number, first: boolean): Look => {
+const lookAt = (looking: Looking, target: FetchTarget, left: number, first: boolean, spans: boolean): Look => {
   const { closest } = looking
   const partition = partitionOf(looking, target)
   if (typeof partition === "number") return failed(target, undefined, partition)
@@ -80,7 +82,8 @@ const lookAt = (looking: Looking, target: FetchTarget, left: number, first: bool
   if (fetchOffset >= end || (left <= 0 && !first)) return found(target, partition, undefined, undefined, 0)
   try {
     const limit = Math.min(target.maxBytes, Math.max(left, 0))
-    const read = partition.read(fetchOffset, end, limit, first)
+    const span = spans ? readSpan(partition.store, fetchOffset, end, limit) : undefined
+    const read = span ?? partition.read(fetchOffset, end, limit, first)
     return found(target, partition, read, undefined, countOf(read, end, limit))
   } catch (cause) {
     looking.runFork(

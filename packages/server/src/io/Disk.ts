@@ -67,6 +67,8 @@ export interface DiskFile {
     position: number,
     done: (error: DiskError | undefined, bytesRead: number) => void
   ) => void
+  /** Gives bytes to the descriptor of a socket, without a copy; answers how many it took. Where `Disk.sendsFiles`. */
+  readonly sendTo?: (socket: number, position: number, length: number) => number
   /** Makes [position, position + length) zero bytes that occupy space, so that a later write there cannot run out of it. */
   readonly allocate: (position: number, length: number) => void
   /** The same in the thread pool, as `writeLater`: a file that grows may have to wait for the file system's journal. */
@@ -103,6 +105,7 @@ export class Disk extends Context.Service<
     /** Creations, renames and removals in a directory survive a crash only after this. On the caller's thread. */
     readonly syncDirectory: (path: string) => void
     readonly syncDirectoryLater: (path: string, done: (error: DiskError | undefined) => void) => void
+    readonly sendsFiles?: () => boolean
     /** `a/b` with the platform's separator. */
     readonly join: (...parts: ReadonlyArray<string>) => string
     /** Bytes of the file system that `path` lies on, and those that are free for us; undefined where nobody knows. */

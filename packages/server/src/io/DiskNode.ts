@@ -11,7 +11,9 @@ import { crc32 } from "node:zlib"
 import { Layer } from "effect"
 import { syncDirectory, syncDirectoryLater } from "./DirectorySync.ts"
 import { Disk, DiskError, type DiskFile, type DiskOperation, type OpenMode } from "./Disk.ts"
+import { FileSyncs } from "./FileSyncs.ts"
 import { makeDirectory } from "./MakeDirectory.ts"
+import { sendFile } from "./SendFile.ts"
 import { codeOf } from "./Thrown.ts"
 
 const ZEROES = new Uint8Array(1 << 20)
@@ -31,6 +33,7 @@ const attempt = <A>(operation: DiskOperation, at: string, run: () => A): A => {
 class NodeDiskFile implements DiskFile {
   readonly path: string
   #descriptor: number
+  #syncs: FileSyncs | undefined
 
   constructor(at: string, descriptor: number) {
     this.path = at
@@ -98,6 +101,10 @@ class NodeDiskFile implements DiskFile {
     next(0)
   }
 
+  sendTo(socket: number, position: number, length: number): number {
+    return sendFile()?.(socket, this.#descriptor, position, length) ?? 0
+  }
+
   allocate(position: number, length: number): void {
     // Written zeroes, not a hole and not fallocate: the first overwrite of an unwritten extent goes through the journal.
     for (let done = 0; done < length; done += ZEROES.length) {
@@ -125,7 +132,8 @@ class NodeDiskFile implements DiskFile {
   }
 
   datasync(done: (error: DiskError | undefined) => void): void {
-    fs.fdatasync(this.#descriptor, (cause) => done(cause === null ? undefined : refused("datasync", this.path, cause)))
+    this.#syncs ??= new FileSyncs(this.#descriptor)
+    this.#syncs.sync((cause) => done(cause === null ? undefined : refused("datasync", this.path, cause)))
   }
 
   datasyncNow(): void {
@@ -144,6 +152,7 @@ class NodeDiskFile implements DiskFile {
     if (this.#descriptor < 0) return
     const descriptor = this.#descriptor
     this.#descriptor = -1
+    this.#syncs = undefined
     attempt("close", this.path, () => fs.closeSync(descriptor))
   }
 }
@@ -156,7 +165,8 @@ const UNLINK_STEP_BYTES = 128 * 1024 * 1024
 /** Calls `then` whether that worked or not: it is the unlinking that must. */
 const shorten = (at: string, bytes: number, then: () => void): void => {
   if (bytes <= UNLINK_STEP_BYTES) return then()
-  const left = bytes - UNLINK_STEP_BYTES
+  // A cut inside of a page would zero its rest, which a socket may still have to send.
+  const left = (Math.ceil(bytes / UNLINK_STEP_BYTES) - 1) * UNLINK_STEP_BYTES
   fs.truncate(at, left, (cause) => (cause === null ? shorten(at, left, then) : then()))
 }
 
@@ -193,6 +203,7 @@ const disk = Disk.of({
       return undefined
     }
   },
+  sendsFiles: () => sendFile() !== undefined,
   absolute: (at) => path.resolve(at),
   join: (...parts) => path.join(...parts),
   nowMicros: () => performance.now() * 1000,

@@ -13,6 +13,7 @@
  */
 import * as net from "node:net"
 import { Context, Data, Effect, type Scope } from "effect"
+import { idleDescriptor, writeTo } from "./DirectWrite.ts"
 import { portHolder } from "./PortHolder.ts"
 
 export interface ListenOptions {
@@ -49,6 +50,8 @@ export interface NetSocket {
   readonly remotePort: number
   /** Bytes written but not yet taken by the kernel. */
   readonly unsentBytes: number
+  /** For a write in this moment, past the socket (`DirectWrite`); -1 or absent: there can be none. */
+  readonly descriptor?: number
   /** Begins to read. Called once. */
   readonly start: (events: FeedEvents) => void
   readonly write: (bytes: Uint8Array) => void
@@ -205,6 +208,10 @@ class AcceptedSocket implements NetSocket {
     return this.socket.writableLength
   }
 
+  get descriptor(): number {
+    return idleDescriptor(this.socket)
+  }
+
   start(events: SocketEvents): void {
     const handle = this.receive === "onread" ? takeHandle(this.socket) : undefined
     if (handle === undefined) feed(this.socket, events)
@@ -222,7 +229,8 @@ class AcceptedSocket implements NetSocket {
   }
 
   write(bytes: Uint8Array): void {
-    this.socket.write(bytes)
+    const sent = writeTo(this.descriptor, bytes)
+    if (sent < bytes.length) this.socket.write(bytes.subarray(sent))
   }
 
   writeAll(chunks: ReadonlyArray<Uint8Array>): void {

@@ -5,10 +5,10 @@
  * retries and no Effect beyond the connect: what a broken connection means is the caller's matter.
  */
 import * as net from "node:net"
-import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import * as Context from "effect/Context"
 import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
+import { idleDescriptor, writeTo } from "./DirectWrite.ts"
 
 export class ConnectFailed extends Data.TaggedError("ConnectFailed")<{
   readonly host: string
@@ -115,7 +115,7 @@ const connectHere: Connect = (options, handlers) =>
     socket.once(tls === undefined ? "connect" : "secureConnect", () => {
       socket.removeAllListeners("error")
       socket.setTimeout(0)
-      resume(Effect.succeed(attach(socket, handlers)))
+      resume(Effect.succeed(attach(socket, handlers, tls === undefined)))
     })
     return Effect.sync(() => socket.destroy())
   })
@@ -141,8 +141,9 @@ export const Addresses: Context.Reference<Connect> = Context.Reference("chronik/
 
 /** Below it one copy costs less than the kernel's walk over several pieces. */
 const JOINED_BYTES_MAX = 16 * 1024
+const joined = new Uint8Array(JOINED_BYTES_MAX)
 
-const attach = (socket: net.Socket, handlers: ClientSocketHandlers): ClientSocket => {
+const attach = (socket: net.Socket, handlers: ClientSocketHandlers, isPlain: boolean): ClientSocket => {
   let reason = "the peer closed it"
   socket.on("error", (error: NodeJS.ErrnoException) => {
     reason = error.code ?? error.message
@@ -154,8 +155,15 @@ const attach = (socket: net.Socket, handlers: ClientSocketHandlers): ClientSocke
       if (socket.destroyed) return sent?.()
       let bytes = 0
       for (const part of parts) bytes += part.length
-      if (parts.length === 1 || bytes <= JOINED_BYTES_MAX) {
-        socket.write(parts.length === 1 ? parts[0]! : concatBytes(parts), sent)
+      if (bytes <= JOINED_BYTES_MAX) {
+        let at = 0
+        for (const part of parts) {
+          joined.set(part, at)
+          at += part.length
+        }
+        const taken = isPlain ? writeTo(idleDescriptor(socket), joined, bytes) : 0
+        if (taken < bytes) socket.write(joined.slice(taken, bytes), sent)
+        else sent?.()
         return
       }
       socket.cork()

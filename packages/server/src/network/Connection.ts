@@ -155,6 +155,14 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     request.hold(held, leases ?? NO_LEASES, bytes)
   }
 
+  descriptorFor(request: IncomingRequest): number {
+    return this.isOpen && request === this.first && this.output.isEmpty ? (this.socket.descriptor ?? -1) : -1
+  }
+
+  sentAhead(bytes: number): void {
+    this.traffic.stats.bytesOut += bytes
+  }
+
   private leaveHeld(): void {
     for (let request = this.first; request?.state === RequestState.HELD; request = this.first) {
       this.output.hold(-request.heldBytes)

@@ -18,6 +18,9 @@ export interface RequestOwner extends Connection {
     parts: ReadonlyArray<Uint8Array>,
     leases: ReadonlyArray<Lease> | undefined
   ) => void
+  /** Of the socket, when that request's answer may be written to it now; else -1. */
+  readonly descriptorFor: (request: IncomingRequest) => number
+  readonly sentAhead: (bytes: number) => void
 }
 
 export const RequestState = { PENDING: 0, HELD: 1, ENDED: 2 } as const
@@ -79,6 +82,17 @@ export class IncomingRequest implements Request {
 
   respond(parts: ReadonlyArray<Uint8Array>, leases?: ReadonlyArray<Lease>): void {
     this.connection.answer(this, parts, leases)
+  }
+
+  get maySendAhead(): boolean {
+    return this.connection.descriptorFor(this) >= 0
+  }
+
+  sendAhead(send: (socket: number) => number): number {
+    const socket = this.connection.descriptorFor(this)
+    const sent = socket < 0 ? 0 : send(socket)
+    this.connection.sentAhead(sent)
+    return sent
   }
 
   respondNothing(): void {

@@ -73,6 +73,13 @@ export interface Request {
    * **Leases** each released exactly once: when the kernel has the bytes, or when the connection is gone.
    */
   respond(parts: ReadonlyArray<Uint8Array>, leases?: ReadonlyArray<Lease>): void
+  /** Whether its answer is the next to leave, by a plain socket that has nothing waiting. */
+  readonly maySendAhead?: boolean
+  /**
+   * If so, `send` writes the next bytes of the answer to the socket's descriptor and says how many were taken; otherwise 0 were.
+   * `respond` must follow in the same callback, with the rest.
+   */
+  sendAhead?(send: (socket: number) => number): number
   /** The request has no answer (Produce with acks=0): the next one's may leave. */
   respondNothing(): void
   /** Closes the connection, as Kafka does for what cannot be answered. */

@@ -13,18 +13,17 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import type { DiskFile } from "../../io/Disk.ts"
 import type { Lease } from "../../io/Slabs.ts"
+import type { FileSpan } from "./FileSpan.ts"
 import type { PartitionStore } from "./PartitionStore.ts"
 import { batchSizeAt, type SegmentFile, storageError } from "./SegmentFile.ts"
 import type { PooledBuffer } from "./SegmentFileBuffers.ts"
 import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
 import { StorageError } from "./SegmentsContext.ts"
+import { readTook } from "./SlowReads.ts"
 
 /** Bytes that may lie between an index entry and the batch that is looked for. */
 const LANDING_SLACK_BYTES = 8 * 1024
 const STEPPED_BYTES_MIN = 32 * 1024
-/** A synchronous read that takes longer went to the disk, not to the page cache: for a while all reads go to the pool. */
-const SLOW_READ_MICROS = 4_000
-const POOL_AFTER_SLOW_MICROS = 1_000_000
 /** Foreign frames between two batches of a partition that are read along rather than skipped by another system call. */
 const RUN_GAP_BYTES = 4 * 1024
 
@@ -44,6 +43,8 @@ export class Read {
   /** Where the next read begins. */
   nextOffset: number
   cold: ColdRead | undefined
+  /** In the place of slices: only from `readSpan`. */
+  span: FileSpan | undefined
 
   constructor(offset: number) {
     this.nextOffset = offset
@@ -105,8 +106,7 @@ const readFile = (store: PartitionStore, file: SegmentFile, buffer: PooledBuffer
   try {
     const started = disk.nowMicros()
     const length = handles.get(file.logPath).read(buffer.bytes, 0, scan.want, scan.position)
-    const ended = disk.nowMicros()
-    if (ended - started > SLOW_READ_MICROS) store.context.poolUntilMicros = ended + POOL_AFTER_SLOW_MICROS
+    readTook(store.context, started)
     return length
   } catch (error) {
     buffer.release()

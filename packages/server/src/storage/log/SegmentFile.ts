@@ -261,14 +261,14 @@ export class SegmentFile {
    * Visits batch headers from `landing` to the end; returns the position where it stopped: `size`, or the first place that
    * holds no batch continuing the log.
    */
-  scan(landing: Landing, visit: HeaderVisitor, endPosition = this.size): number {
-    const buffer = this.context.buffers.lease(SCAN_BYTES)
+  scan(landing: Landing, visit: HeaderVisitor, endPosition = this.size, pieceBytes = SCAN_BYTES): number {
+    const buffer = this.context.buffers.lease(pieceBytes)
     try {
       const file = this.context.handles.get(this.logPath)
       let position = landing.position
       let expected = landing.baseOffset
       while (position + RecordBatch.HEADER_BYTES <= endPosition) {
-        const read = file.read(buffer.bytes, 0, Math.min(SCAN_BYTES, endPosition - position), position)
+        const read = file.read(buffer.bytes, 0, Math.min(pieceBytes, endPosition - position), position)
         let pos = 0
         while (pos + RecordBatch.HEADER_BYTES <= read) {
           const size = batchSizeAt(buffer.bytes, pos, expected, endPosition - position - pos)

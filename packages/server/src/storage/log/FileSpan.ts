@@ -1,0 +1,117 @@
+/**
+ * Whole batches that lie in one piece in a segment file and go from there to a socket, unread.
+ *
+ * Only bytes that a read would not check either: recently written or verified, and so probably in the page cache. Their ends are found by
+ * the index and a few headers.
+ *
+ * **Ownership** nothing is held, so a span is good only in the callback that found it.
+ */
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import type { Lease } from "../../io/Slabs.ts"
+import type { PartitionStore } from "./PartitionStore.ts"
+import { Read } from "./PartitionStoreRead.ts"
+import type { SegmentFile } from "./SegmentFile.ts"
+import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
+import { readTook, readWentWrong } from "./SlowReads.ts"
+
+/** Below it finding the ends costs what the copy does. */
+export const SPAN_BYTES_MIN = 128 * 1024
+/** Twice the usual interval of the index. */
+const HEADERS_BYTES = 8 * 1024
+
+export class FileSpan {
+  readonly length: number
+  readonly #file: SegmentFile
+  readonly #position: number
+
+  constructor(file: SegmentFile, position: number, length: number) {
+    this.#file = file
+    this.#position = position
+    this.length = length
+  }
+
+  /** Answers how many bytes the socket has taken. */
+  sendTo(socket: number): number {
+    const { context, logPath } = this.#file
+    const started = context.disk.nowMicros()
+    const sent = context.handles.get(logPath).sendTo?.(socket, this.#position, this.length) ?? 0
+    readTook(context, started)
+    return sent
+  }
+
+  /** The bytes behind the first `sent`, in buffers whose leases are added to `leases`. Throws `StorageError`, `DiskError`. */
+  rest(sent: number, leases: Array<Lease>): ReadonlyArray<Uint8Array> {
+    const { context, logPath } = this.#file
+    const pieces: Array<Uint8Array> = []
+    try {
+      for (let at = sent; at < this.length; at += BUFFER_BYTES) {
+        const length = Math.min(BUFFER_BYTES, this.length - at)
+        const buffer = context.buffers.lease(length)
+        leases.push(buffer)
+        const started = context.disk.nowMicros()
+        const got = context.handles.get(logPath).read(buffer.bytes, 0, length, this.#position + at)
+        readTook(context, started)
+        if (got < length) throw this.#file.damaged(`it ends at position ${this.#position + at + got}`)
+        pieces.push(buffer.bytes.subarray(0, length))
+      }
+    } catch (error) {
+      readWentWrong(context)
+      throw error
+    }
+    return pieces
+  }
+}
+
+/** What `PartitionStore.read` would bring, as a span; undefined where that is not one, or not worth it. */
+export const readSpan = (
+  store: PartitionStore,
+  offset: number,
+  endOffset: number,
+  maxBytes: number
+): Read | undefined => {
+  const { segments, context } = store
+  if (maxBytes < SPAN_BYTES_MIN || offset < store.logStartOffset || offset >= segments.endOffset) return undefined
+  const file = segments.find(offset)
+  if (file.baseOffset > offset || context.disk.nowMicros() < context.poolUntilMicros) return undefined
+  const near = file.landing(offset).position
+  if (file.size - near < SPAN_BYTES_MIN || !file.isVerified(near, near + SPAN_BYTES_MIN)) return undefined
+  if (context.disk.sendsFiles?.() !== true) return undefined
+  const from = startOf(file, offset)
+  const end = from < 0 ? undefined : endOf(file, Math.min(endOffset, store.logEndOffset), from + maxBytes)
+  if (end === undefined || end.position - from < SPAN_BYTES_MIN || !file.isVerified(from, end.position))
+    return undefined
+  file.readEndedAt(end.offset, end.position)
+  const read = new Read(end.offset)
+  read.bytes = end.position - from
+  read.hasRecords = true
+  read.span = new FileSpan(file, from, read.bytes)
+  return read
+}
+
+/** Position of the batch that contains `offset`; -1 when it is not found, or has no records. */
+const startOf = (file: SegmentFile, offset: number): number => {
+  let start = -1
+  const visit = (bytes: Uint8Array, pos: number, position: number): boolean => {
+    if (RecordBatch.endOffset(bytes, pos) <= offset) return true
+    if (RecordBatch.recordsCount(bytes, pos) > 0) start = position
+    return false
+  }
+  file.scan(file.landing(offset), visit, file.size, HEADERS_BYTES)
+  return start
+}
+
+/** End of the last batch within both limits; undefined when the file ends before either. */
+const endOf = (file: SegmentFile, endOffset: number, endPosition: number) => {
+  const index = file.offsetIndex()
+  const entry = Math.min(index.entryAt(endPosition), index.entryBefore(endOffset - 1))
+  let end: { readonly offset: number; readonly position: number } | undefined
+  const visit = (bytes: Uint8Array, pos: number, position: number, size: number): boolean => {
+    const next = RecordBatch.endOffset(bytes, pos)
+    if (next > endOffset || position + size > endPosition)
+      end = { offset: RecordBatch.baseOffset(bytes, pos), position }
+    else if (next === endOffset) end = { offset: next, position: position + size }
+    return end === undefined
+  }
+  file.scan(file.landing(entry < 0 ? file.baseOffset : index.lastOffset(entry)), visit, file.size, HEADERS_BYTES)
+  return end
+}

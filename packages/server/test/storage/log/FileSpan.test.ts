@@ -1,0 +1,68 @@
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import type { Lease } from "@chronik-effect/server/io/Slabs.ts"
+import { readSpan } from "@chronik-effect/server/storage/log/FileSpan.ts"
+import { readTook } from "@chronik-effect/server/storage/log/SlowReads.ts"
+import { expect, it } from "@effect/vitest"
+import { Effect } from "effect"
+import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { appendWaiting, ModelLog, makeBatch, openStream, SETTINGS, start } from "./PartitionStoreWorld.ts"
+
+const filled = Effect.gen(function* () {
+  const random = new Prng(1)
+  const below = (limit: number) => random.uint32() % limit
+  const clock = { micros: 0 }
+  const world = yield* start({ ...new DiskFaulty(1).service, sendsFiles: () => true, nowMicros: () => clock.micros })
+  yield* Effect.addFinalizer(() => world.close)
+  const store = openStream(world, 1, { ...SETTINGS, segmentBytes: 1_500_000 })
+  const model = new ModelLog()
+  world.settler.begin()
+  for (let i = 0; i < 600; i++) {
+    const batch = makeBatch({ records: 1 + below(4), bytes: below(below(3) === 0 ? 40_000 : 600) })
+    model.add(yield* appendWaiting(world, store, batch))
+  }
+  yield* world.settler.idle
+  return { store, model, below, clock }
+})
+
+it.live("a span is what a read brings, whatever the offset and the limits", () =>
+  Effect.gen(function* () {
+    const { store, model, below } = yield* filled
+    let spans = 0
+    for (let i = 0, offset = 0; i < 1_000; i++) {
+      const [{ end }, maxBytes] = [model.batches[below(600)]!, 100_000 + below(1_200_000)]
+      const found = readSpan(store, offset, end, maxBytes)
+      if (found !== undefined) {
+        spans++
+        const read = store.read(offset, end, maxBytes, true)
+        const leases: Array<Lease> = [...read.leases]
+        const sent = below(2) * below(found.bytes)
+        expect([found.bytes, found.nextOffset]).toEqual([read.bytes, read.nextOffset])
+        expect(Buffer.concat(found.span!.rest(sent, leases)).equals(Buffer.concat(read.slices).subarray(sent))).toBe(
+          true
+        )
+        for (const lease of leases) lease.release()
+      }
+      offset = found?.nextOffset ?? below(model.end)
+    }
+    expect(spans).toBeGreaterThan(200)
+    expect(store.context.buffers.leased).toBe(0)
+  })
+)
+
+it.live("there is none of bytes that are not verified, nor for a while after a slow or a failed read", () =>
+  Effect.gen(function* () {
+    const { store, model, clock } = yield* filled
+    const span = () => readSpan(store, 0, model.end, 500_000)?.span
+    const file = store.segments.files[0]!
+    file.verifiedTo = 300_000
+    expect(span()).toBeUndefined()
+    file.verifiedTo = file.size
+    readTook(store.context, -5_000)
+    expect(span()).toBeUndefined()
+    clock.micros = 100_000
+    const found = span()!
+    store.context.handles.get(file.logPath).truncate(1_000)
+    expect(() => found.rest(0, [])).toThrow("The file is damaged")
+    expect(store.read(0, model.end, 500_000, true).cold).toBeDefined()
+  })
+)

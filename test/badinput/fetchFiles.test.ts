@@ -1,0 +1,55 @@
+/** Large answers go from their files to the socket where Node can do that: the bytes are the same, whatever the socket takes at once. */
+import { randomBytes } from "node:crypto"
+import { rmSync } from "node:fs"
+import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { setBaseOffset, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
+import { sendFile } from "@chronik-effect/server/io/SendFile.ts"
+import { expect, onTestFinished, test, vi } from "vitest"
+import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { Peer } from "./Peer.ts"
+import { batchOf, createTopic, fetchRequest, latestOffset, produce } from "./Requests.ts"
+
+const BATCHES = 24
+
+test.runIf(process.platform === "linux")("this Node has sendfile", () => expect(sendFile()).toBeDefined())
+
+test.each(["", "--no-experimental-ffi"])("readers who are quick, slow or gone %s", async (options) => {
+  vi.stubEnv("NODE_OPTIONS", options)
+  const broker = new BrokerProcess(await freePort(), temporaryDirectory())
+  onTestFinished(async () => {
+    vi.unstubAllEnvs()
+    await broker.end()
+    rmSync(broker.dataDir, { recursive: true, force: true })
+  })
+  await broker.start()
+  using peer = await Peer.connect(broker.port)
+  const topics = [await createTopic(peer, "one"), await createTopic(peer, "other")]
+  const logs = topics.map(() => Array.from({ length: BATCHES }, () => batchOf([randomBytes(150_000).toString("hex")])))
+  for (const [t, log] of logs.entries()) {
+    for (const [offset, batch] of log.entries()) {
+      await produce(peer, topics[t]!, batch)
+      setBaseOffset(batch, 0, offset)
+      setPartitionLeaderEpoch(batch, 0, 0)
+    }
+  }
+  const from = (offset: number) => fetchRequest(topics, { offset, maxBytes: 16 << 20, partitionMaxBytes: 8 << 20 })
+  const check = async (reader: Peer, offset: number) => {
+    const { responses } = await reader.call(FetchApi, 12, from(offset))
+    const isSame = responses.map(({ partitions: [one] }, t) => {
+      return one?.records instanceof Uint8Array && Buffer.concat(logs[t]!.slice(offset)).equals(one.records)
+    })
+    expect(isSame).toEqual([true, true])
+  }
+  for (const offset of [BATCHES - 1, BATCHES - 3, 0]) await check(peer, offset)
+
+  using slow = await Peer.connect(broker.port)
+  using gone = await Peer.connect(broker.port)
+  for (const reader of [slow, gone]) reader.stopReading()
+  const answers = [0, 20, 5].map((offset) => check(slow, offset))
+  gone.ask(FetchApi, 12, from(0))
+  await latestOffset(peer, topics[0]!)
+  gone.reset()
+  slow.readAgain()
+  await Promise.all(answers)
+  expect(broker.output).not.toMatch(/Warning|WARN|ERROR/)
+})
