@@ -137,7 +137,7 @@ const consoleFiles: Plugin = {
 
 async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
   const build = await rolldown({
-    input: { main: join(ROOT, "src/Main.ts"), testing: join(ROOT, "src/testing.ts") },
+    input: { main: join(ROOT, "src/Bundled.ts"), testing: join(ROOT, "src/testing.ts") },
     platform: "node",
     external: (id) =>
       !TAKEN.has(id) &&
@@ -153,6 +153,8 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
   const { output } = await build.write({
     dir: DIST,
     format: "cjs",
+    // `src/CodeCache.ts` runs chunks as scripts, which cannot import.
+    dynamicImportInCjs: false,
     // Names stay: a stack in a bug report should say where it was. Measured, mangling wins no start-up time.
     // One character beyond ASCII would make V8 keep the whole text in two bytes each.
     minify: { compress: true, mangle: false, codegen: { removeWhitespace: true, asciiOnly: true } },

@@ -1,5 +1,5 @@
 /**
- * The process: runs the command line of `process.argv` and ends with its exit code. The only module with an effect on import.
+ * The process: runs the command line of `process.argv` and ends with its exit code. It does so on import.
  */
 import { run } from "./Cli.ts"
 

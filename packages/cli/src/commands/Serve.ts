@@ -52,6 +52,7 @@ export async function serve(parsed: Parsed): Promise<number> {
   announce(config, { ...node.report, version: VERSION })
   // Now, not at the exit: a process that is killed would never leave its compiled code for the next start.
   flushCompileCache()
+  process.emit("chronik-effect:ready")
   try {
     return await untilStopped(config, node, signals)
   } finally {

@@ -1,0 +1,21 @@
+/** Where the bundle begins: as `Main.ts`, and a broker with the code that its last start compiled. */
+import { CodeCache } from "./CodeCache.ts"
+
+// Not imported: the build would take them from a chunk, and none may be loaded yet.
+const { createRequire, getCompileCacheDir } = process.getBuiltinModule("node:module")
+const { dirname, join } = process.getBuiltinModule("node:path")
+
+const directory = getCompileCacheDir()
+if (directory !== undefined && process.argv[2] === "serve") {
+  const cache = new CodeCache(directory)
+  const chunks = join(__dirname, "chunks")
+  const { extensions } = createRequire(__filename)
+  const usual = extensions[".cjs"] ?? extensions[".js"]
+  extensions[".cjs"] = (module, file) => (dirname(file) === chunks ? cache.load(module, file) : usual(module, file))
+  process.once("chronik-effect:ready", () => {
+    extensions[".cjs"] = usual
+    cache.keep()
+  })
+}
+
+void import("./Main.ts")
