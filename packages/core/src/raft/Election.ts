@@ -28,11 +28,19 @@ export function becomeFollower(p: Participant, term: number, leader: Member | un
     p.forgetFollowed()
     p.heardAtMs = Number.NEGATIVE_INFINITY
   }
+  if (term > p.term) endHurry(p)
   if (term > p.term) p.persistence.setHardState({ term, vote: null })
   p.role = "follower"
   p.leader = leader
   if (leader !== undefined) p.missed = undefined
   p.votes = []
+}
+
+/** Somebody wins the pre-vote, and gets the time that his disk needs. */
+function endHurry(p: Participant): void {
+  if (p.nowMs >= p.hurriesUntilMs) return
+  p.hurriesUntilMs = Number.NEGATIVE_INFINITY
+  p.restartElectionTimer()
 }
 
 function leaveLeadership(p: Participant, leadership: Leadership): void {
@@ -79,6 +87,7 @@ const NOTICED_MS = 5
 export function leaderDisconnected(p: Participant, leader: Member): void {
   if (p.options.lease || p.role !== "follower" || p.leader === undefined || !sameMember(p.leader, leader)) return
   p.heardAtMs = Number.NEGATIVE_INFINITY
+  p.hurriesUntilMs = p.nowMs + p.options.electionTimeoutMs
   const turn = p.membership.configuration.voters
     .filter((voter) => !sameMember(voter, leader))
     .findIndex((voter) => sameMember(voter, p.self))
@@ -98,6 +107,8 @@ function beginPreVote(p: Participant): void {
   p.votes = [p.self]
   p.restartElectionTimer()
   if (isElected(p)) return beginElection(p, false)
+  // Who refuses may not have noticed yet, and may be unable to win himself.
+  if (p.nowMs < p.hurriesUntilMs) p.electionDueMs = Math.min(p.electionDueMs, p.nowMs + TURN_MS)
   const { lastIndex, lastTerm } = p.log
   for (const voter of p.membership.configuration.voters) {
     if (!sameMember(voter, p.self)) {
@@ -161,6 +172,15 @@ export function onPreVote(p: Participant, m: PreVote): void {
   const granted =
     m.term > p.term && !hearsLeader(p) && !mayHaveForgottenLeader(p) && p.log.isUpToDate(m.lastIndex, m.lastTerm)
   p.send({ _tag: "PreVoteResponse", from: p.self, to: m.from, term: granted ? m.term : p.term, granted })
+  if (!granted || p.role !== "preCandidate" || !givesWay(p, m)) return
+  becomeFollower(p, p.term, undefined)
+  endHurry(p)
+}
+
+/** Two whose pre-votes cross would grant each other's and then split the vote: the longer log goes on, else the lower node. */
+function givesWay(p: Participant, m: PreVote): boolean {
+  if (!p.membership.isVoter(m.from)) return false
+  return m.lastTerm !== p.log.lastTerm || m.lastIndex !== p.log.lastIndex || m.from.node < p.self.node
 }
 
 /** Only voters of the configuration in force count, directory id included (rule 18). */

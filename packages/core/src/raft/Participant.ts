@@ -77,6 +77,8 @@ export class Participant {
   /** When any leader was last heard, in whatever term. */
   loyalAtMs = Number.NEGATIVE_INFINITY
   electionDueMs: number
+  /** The connection to this term's leader broke: until then a pre-vote that comes to nothing is repeated soon. */
+  hurriesUntilMs = Number.NEGATIVE_INFINITY
   /** The leader whose silence made this participant campaign. */
   missed: Member | undefined
   /** Who granted the (pre-)vote under way. */
