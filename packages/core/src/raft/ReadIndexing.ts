@@ -9,6 +9,7 @@ import { sameMember } from "./Entry.ts"
 import type { Leadership } from "./Leadership.ts"
 import type { ReadIndex, ReadIndexResponse } from "./Message.ts"
 import type { Participant } from "./Participant.ts"
+import { majority } from "./Quorum.ts"
 import type { LeaderRead } from "./Reads.ts"
 
 /** Covers every write that has been answered. */
@@ -34,7 +35,17 @@ export function onReadIndex(p: Participant, m: ReadIndex): void {
   const leadership = p.leadership
   if (m.term < p.term || leadership === undefined || leadership.reads.count >= p.options.pendingReadsMax) {
     p.send({ _tag: "ReadIndexResponse", from: p.self, to: m.from, term: p.term, id: m.id, index: null })
-  } else leadership.reads.add({ from: m.from, id: m.id })
+  } else if (confirmsItself(p, m)) answer(p, { from: m.from, id: m.id }, indexToRead(p, leadership))
+  else leadership.reads.add({ from: m.from, id: m.id })
+}
+
+/**
+ * The question says what an answer to a round would: its sender was in this term after its reads had come. Where it and the leader are
+ * a majority, no later term had a leader by then.
+ */
+function confirmsItself(p: Participant, m: ReadIndex): boolean {
+  if (m.term !== p.term || !p.leaderReady || !p.isVoter || !p.membership.isVoter(m.from)) return false
+  return majority(p.membership.configuration.voters.length) <= 2
 }
 
 export function onReadIndexResponse(p: Participant, m: ReadIndexResponse): void {
