@@ -53,6 +53,8 @@ export interface HostingPorts<D, S extends ReplicaShell<D>> {
   readonly ended: (topicId: string, partition: number, at: number) => void
   /** `sent`: to be called once when the message has left, or will not. */
   readonly send: (message: ReplicaMessage<D>, sent: (() => void) | undefined) => void
+  /** False: what is sent to the peer now is lost, so it waits. `pump` when that changes. */
+  readonly reaches?: (peer: number) => boolean
   /** `min.insync.replicas` as it is in force for the topic. */
   readonly minInSync: (topic: TopicImage) => number
 }
@@ -88,6 +90,8 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   readonly #dropped = new Set<string>()
   #events: Array<readonly [Replica<D>, ReplicaEvent, epoch: number]> = []
   readonly #sendable = new Map<number, Set<HostedReplica<D, S>>>()
+  /** Peers that were sent nothing since `disconnected`: each of their connections tells of its end. */
+  readonly #unasked = new Set<number>()
   /** By peer, in the last `pump`. */
   readonly #questions = new Map<number, number>()
   readonly #flights = new Flights<HostedReplica<D, S>>(({ replica }, peer, end) => replica.isAwaited(peer, end))
@@ -138,7 +142,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   // --- what the metadata says
 
   applied(image: MetadataImage, delta: MetadataDelta): void {
-    const before = this.#image.brokers.get(this.#self.node)
+    const before = this.#image.brokers
     this.#image = image
     for (const topic of delta.topicsDeleted) for (const p of topic.partitions) this.#drop(topic.topicId, p.partition)
     for (const topic of delta.topicsCreated) for (const p of topic.partitions) this.#place(topic, p, false)
@@ -154,9 +158,9 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     // Topics inherit `min.insync.replicas` from the broker.
     const reconfigured = delta.brokerConfigsChanged ? image.topics() : delta.topicConfigsChanged
     for (const topic of reconfigured) for (const p of topic.partitions) this.#assign(topic, p)
-    if (delta.brokersChanged) this.#reportReturned(image)
+    if (delta.brokersChanged) this.#greetReturned(before, image)
     // The own registration decides what may be led (rule 19). Where learners live is among the partitions that have changed.
-    if (image.brokers.get(this.#self.node) === before) return
+    if (image.brokers.get(this.#self.node) === before.get(this.#self.node)) return
     for (const topic of image.topics()) for (const p of topic.partitions) this.#place(topic, p, true)
   }
 
@@ -320,9 +324,11 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   #sendAll(): boolean {
     let any = false
     for (const [peer, replicas] of this.#sendable) {
+      if (this.#ports.reaches?.(peer) === false) continue
       const nowMs = this.#host.nowMs()
       if (this.#wasAskedEnough(peer) || !this.#flights.mayLeave(nowMs, peer)) continue
       this.#sendable.delete(peer)
+      this.#unasked.delete(peer)
       any = true
       for (const hosted of replicas) {
         if (this.#wasAskedEnough(peer)) this.sendable(hosted, peer)
@@ -407,7 +413,10 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     hosted.replica.handOver(this.#host.nowMs(), target)
   }
 
+  /** What was sent to the node may be lost: every leader asks it anew where it is. */
   disconnected(node: number): void {
+    if (this.#unasked.has(node)) return
+    this.#unasked.add(node)
     const nowMs = this.#host.nowMs()
     for (const hosted of this.hosted.values()) {
       if (hosted.replica.role !== "leader") continue
@@ -444,6 +453,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     let deadline = this.#deadlines.nextDeadline()
     if (grainMs > 0) deadline = Math.ceil(deadline / grainMs) * grainMs
     for (const peer of this.#sendable.keys()) {
+      if (this.#ports.reaches?.(peer) === false) continue
       deadline = Math.min(deadline, this.#wasAskedEnough(peer) ? this.#host.nowMs() : this.#flights.leavesAtMs(peer))
     }
     return deadline
@@ -485,6 +495,13 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** The controller knows nothing: it is another one, or what it was told may be lost. */
   reportAll(): void {
     this.#telling.everything()
+  }
+
+  /** Who did not answer is asked ever more seldom, and is missing from every quorum until he is: not so a node that is back. */
+  #greetReturned(before: MetadataImage["brokers"], image: MetadataImage): void {
+    const returned = [...image.brokers.values()].filter((one) => !one.fenced && one !== before.get(one.nodeId))
+    for (const { nodeId } of returned) this.disconnected(nodeId)
+    if (returned.length > 0) this.#reportReturned(image)
   }
 
   /** A node is back whose replicas never fell behind: only their leaders know. */

@@ -23,7 +23,7 @@ const EMPTY_LOG: ReplicaShell<never> = {
 }
 
 /** Node 1, which leads all partitions; `ask`: it sends node 2 a frame of that one. */
-const leaderOfAll = (ask: (partition: number) => void) => {
+const leaderOfAll = (ask: (partition: number) => void, reaches = () => true) => {
   const partitions = Array.from({ length: PARTITIONS }, () => ({ replicas: [1, 2], isr: [1, 2], leader: 1 }))
   const commands: ReadonlyArray<Command> = [
     { _tag: "RegisterNode", nodeId: 1, incarnation: 1, directoryId: "d1", endpoints: [], rack: null },
@@ -43,6 +43,7 @@ const leaderOfAll = (ask: (partition: number) => void) => {
       began: nobody,
       ended: nobody,
       send: ({ partition }) => ask(partition),
+      reaches,
       minInSync: () => 1
     },
     image
@@ -63,4 +64,23 @@ it("many leaders ask a peer in slices, each due at once, until all have asked", 
     [2 * QUESTIONS_MAX, 0],
     [PARTITIONS, defaultReplicaOptions.retryMs]
   ])
+})
+
+it("a peer without a connection costs no frame and no timer, and is asked as soon as it has one, each time", () => {
+  let asked = 0
+  let isConnected = false
+  const hosting = leaderOfAll(
+    () => asked++,
+    () => isConnected
+  )
+  for (const times of [0, 1]) {
+    isConnected = false
+    hosting.disconnected(2)
+    hosting.pump()
+    expect(asked).toBe(times * PARTITIONS)
+    expect(hosting.nextDeadline()).toBeGreaterThanOrEqual(defaultReplicaOptions.retryMs)
+    isConnected = true
+    while (hosting.pump());
+    expect(asked).toBe((times + 1) * PARTITIONS)
+  }
 })

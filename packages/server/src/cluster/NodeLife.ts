@@ -222,6 +222,7 @@ class Life {
       desk.receive(from, message)
       pass()
     }
+    incoming.connected = () => replication.wake()
     incoming.disconnected = (peer) => {
       replication.disconnected(peer)
       desk.disconnected(peer)

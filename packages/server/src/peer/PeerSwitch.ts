@@ -24,6 +24,7 @@ export class PeerSwitch extends Context.Service<
     forwards: (from: number, message: ForwardMessage) => void
     controls: (from: number, message: ControllerMessage) => void
     transactions: (from: number, message: TransactionMessage) => void
+    connected: () => void
     disconnected: (peer: number) => void
     gone: (peer: number) => void
     /** Somebody has said who he is. */
@@ -53,6 +54,7 @@ export class PeerSwitch extends Context.Service<
         forwards: nobody,
         controls: nobody,
         transactions: nobody,
+        connected: nobody,
         disconnected: nobody,
         gone: nobody,
         greeted: nobody,
@@ -80,6 +82,7 @@ export class PeerSwitch extends Context.Service<
         connected: (peer) => {
           identities.set(peer.node, peer)
           parts.greeted()
+          parts.connected()
         },
         introduced: (peer) => void senders.set(peer.node, peer),
         disconnected: (peer) => parts.disconnected(peer),

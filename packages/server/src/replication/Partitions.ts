@@ -382,6 +382,7 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
         beganAt = at
       },
       ended: () => {},
+      reaches: peers.isConnected,
       minInSync: (topic) => topicSettings(topic, metadata.brokerConfig()).minInsyncReplicas
     }
   })
