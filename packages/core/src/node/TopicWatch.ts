@@ -3,7 +3,7 @@
  * on it at once, and its leaders may not have read the metadata yet.
  *
  * Each leader is asked once, and again when a message may be lost or others lead by then. It answers when it has applied what the
- * asking node had, and leads what that says. Nothing is kept of topics that nobody waits for.
+ * asking node had, and leads what that says. A topic that was found served is not asked about again until it changes.
  */
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { MetadataImage, TopicImage } from "../metadata/MetadataImage.ts"
@@ -45,6 +45,7 @@ export class TopicWatch {
   readonly #host: NodeHost
   readonly #ports: TopicWatchPorts
   readonly #awaited = new Map<number, Awaited>()
+  readonly #served = new WeakSet<TopicImage>()
   #asked: Array<Asked> = []
   #next: number
 
@@ -76,7 +77,7 @@ export class TopicWatch {
     const { id, topicId, asked, serving } = awaited
     const image = this.#ports.image()
     const topic = image.topicById(topicId)
-    if (topic === undefined) return this.#end(awaited, true)
+    if (topic === undefined || this.#served.has(topic)) return this.#end(awaited, true)
     awaited.isHeldUpHere = !this.#leadsAll(topic)
     let open = awaited.isHeldUpHere
     for (const [node, epoch] of leadersOf(topic)) {
@@ -86,7 +87,9 @@ export class TopicWatch {
       asked.set(node, epoch)
       this.#host.tell(node, { _tag: "AskServing", id, topicId, epoch, metadataOffset: image.offset })
     }
-    if (!open) this.#end(awaited, true)
+    if (open) return
+    this.#served.add(topic)
+    this.#end(awaited, true)
   }
 
   #end(awaited: Awaited, serves: boolean): void {

@@ -56,7 +56,7 @@ export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const partitions = yield* Partitions
   const { nodeId } = yield* NodeConfig
-  const starting = StartingTopics.make(store, partitions.awaitServing)
+  const starting = StartingTopics.make(store, partitions.awaitServing, yield* Effect.clockWith(Effect.succeed))
   const create = yield* makeAutoCreation(store)
 
   const unlessBehind = behindOf(store)

@@ -12,11 +12,11 @@ import { Forwarding, type Written } from "@chronik-effect/core/node/Forwarding.t
 import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
 import type { ForwardMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
 import type { ReadOutcome } from "@chronik-effect/core/raft/Ready.ts"
-import { Deferred, Effect, Exit, Queue, Schedule } from "effect"
+import { Effect, Exit, Queue } from "effect"
 import type { Alarm } from "../actor/Alarm.ts"
-import { afterCallback } from "../io/Turn.ts"
 import type { SharedLog } from "./MetadataLog.ts"
 import { type Event, MetadataError, type State, timedOut, type Waiter } from "./MetadataState.ts"
+import { ReadBarrier } from "./ReadBarrier.ts"
 
 /** This node among its peers, and alarms by its clock. */
 export interface StoreHost extends NodeHost {
@@ -71,11 +71,6 @@ const failureOf = (errorCode: ErrorCode, timeoutMs: number): MetadataError => {
   return new MetadataError({ reason: "busy", message: "Too many metadata changes are waiting: try again later." })
 }
 
-/** A question to the leader of the log, and who waits for its answer. */
-interface Reading {
-  readonly waiting: Array<Deferred.Deferred<boolean>>
-}
-
 /** Proposes on this node, without a fiber that waits. */
 const proposerOf =
   (state: State, mailbox: Queue.Enqueue<Event>, policy: MetadataAcks): SharedStore["proposeHere"] =>
@@ -102,6 +97,7 @@ export const makeShared = (
     forwarding.tick()
     alarm.set(forwarding.nextDeadline())
   })
+  const whenApplied = (endOffset: number, wake: () => void) => state.whenReached(endOffset, wake)
   const forwarding = new Forwarding(
     host,
     { firstId: 0, retryMs: RETRY_MS, answerMs: ANSWER_MS, writesMax: WRITES_MAX },
@@ -109,14 +105,14 @@ export const makeShared = (
       leads: log.leads,
       leader: log.leader,
       writeHere: proposerOf(state, mailbox, policy),
-      whenApplied: (endOffset, wake) => state.whenReached(endOffset, wake)
+      whenApplied
     }
   )
   const write = (command: Command, timeoutMs: number, answer: Written): void => {
     forwarding.write(command, host.nowMs() + timeoutMs, answer)
     alarm.set(forwarding.nextDeadline())
   }
-  const barrier = new Barrier(log, state)
+  const barrier = new ReadBarrier({ nowMs: host.nowMs, alarm: host.alarm, readIndex: log.readIndex, whenApplied })
   let news = (): void => {}
   state.applied = () => news()
   return {
@@ -137,65 +133,20 @@ export const makeShared = (
       ),
     ticket: (ended) => state.register(new Uint8Array(0), (exit) => ended(Exit.isSuccess(exit))).ticket,
     current: (timeoutMs) =>
-      // A question is lost with the leader that it went to: the next one is asked.
-      Effect.suspend(() => Deferred.await(barrier.ask())).pipe(
-        Effect.repeat({ until: (answered) => answered, schedule: Schedule.spaced(RETRY_MS) }),
-        Effect.as(true),
-        Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => Effect.succeed(false) })
-      ),
+      Effect.callback((resume) => barrier.wait(timeoutMs, (isCurrent) => resume(Effect.succeed(isCurrent)))),
     onNews: (listener) => {
       news = listener
     },
     reads: (outcomes) => barrier.answered(outcomes),
     leaderChanged: () => {
+      barrier.leaderChanged()
       forwarding.leaderChanged()
       alarm.set(forwarding.nextDeadline())
       news()
     },
-    stop: () => alarm.stop()
-  }
-}
-
-/** Questions about how far the log is committed. One that was sent answers nobody who came after it. */
-class Barrier {
-  readonly #log: SharedLog
-  readonly #state: State
-  readonly #readings = new Map<number, Reading>()
-  #next = 0
-  #gathering: Reading | undefined
-
-  constructor(log: SharedLog, state: State) {
-    this.#log = log
-    this.#state = state
-  }
-
-  answered(outcomes: ReadonlyArray<ReadOutcome>): void {
-    for (const { ticket, index } of outcomes) {
-      const reading = this.#readings.get(ticket)
-      this.#readings.delete(ticket)
-      const answer = (ok: boolean) => {
-        for (const one of reading?.waiting ?? []) Deferred.doneUnsafe(one, Exit.succeed(ok))
-      }
-      if (index === null) answer(false)
-      else this.#state.whenReached(index + 1, () => answer(true))
+    stop: () => {
+      alarm.stop()
+      barrier.stop()
     }
-  }
-
-  ask(): Deferred.Deferred<boolean> {
-    const one = Deferred.makeUnsafe<boolean>()
-    if (this.#gathering !== undefined) {
-      this.#gathering.waiting.push(one)
-      return one
-    }
-    const reading: Reading = { waiting: [one] }
-    this.#gathering = reading
-    // All of this turn's misses are one question.
-    afterCallback(() => {
-      this.#gathering = undefined
-      const ticket = this.#next++
-      this.#readings.set(ticket, reading)
-      this.#log.readIndex(ticket)
-    })
-    return one
   }
 }

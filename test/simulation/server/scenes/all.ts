@@ -1,5 +1,6 @@
 /** Every scene, and a world in which a seed is the number of one: so a planted bug is looked for where the scene is. */
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
+import { FAILOVER_SCENES } from "./failovers.ts"
 import { GROUP_SCENES } from "./groups.ts"
 import { METADATA_SCENES } from "./metadata.ts"
 import { MOVE_SCENES } from "./moves.ts"
@@ -14,7 +15,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...REPLICA_SCENES,
   ...MOVE_SCENES,
   ...GROUP_SCENES,
-  ...TRANSACTION_SCENES
+  ...TRANSACTION_SCENES,
+  ...FAILOVER_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {

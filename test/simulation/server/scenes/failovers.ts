@@ -1,0 +1,69 @@
+/** What clients of the other nodes notice when one dies. */
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { Effect } from "effect"
+import type { Play, Scene } from "./Scene.ts"
+
+const TOPIC = "t"
+const PARTITIONS = [0, 1, 2]
+const SHIPPED = { "broker.heartbeat.interval.ms": "100", "broker.session.timeout.ms": "2000" }
+/** An election and some round trips, and less than any pause between two attempts. */
+const PROMPT_MS = 20
+
+const makeTopic = (scene: Scene): void => {
+  const topic = { name: TOPIC, partitions: PARTITIONS.length, replicationFactor: 3 }
+  scene.ask("the topic", (kafka) => createTopic(kafka, topic))
+}
+
+const write = (scene: Scene, partition: number): void =>
+  void scene.ask("a record", (kafka) =>
+    Effect.flatMap(makeProducer(kafka, { idempotent: false }), (producer) =>
+      producer.send(TOPIC, partition, [{ value: new Uint8Array(1) }])
+    )
+  )
+
+/** Until then it is no part of any quorum, and the death of another node would silence all partitions. */
+const returns = (scene: Scene): void => {
+  makeTopic(scene)
+  const { controller, cluster } = scene
+  const away = scene.othersThan(controller)[0]!
+  const partition = PARTITIONS.find((one) => scene.leaderOf(TOPIC, one) === controller)!
+  cluster.node(away).crash("killed")
+  scene.pass(1_600)
+  write(scene, partition)
+  cluster.node(away).start()
+  scene.until("it serves", () => cluster.serves)
+  scene.until("it has the record", () => scene.partition(away, TOPIC, partition)?.logEndOffset === 1, PROMPT_MS)
+}
+
+/** Answers leave a connection in order: records wait behind this one. */
+const mustDescribe = (scene: Scene, node: number): void => {
+  const asked = scene.start(
+    Effect.flatMap(scene.connection(node), (to) => to.request(MetadataApi, { topics: [{ name: TOPIC }] }))
+  )
+  scene.until("Metadata is answered", () => asked.exit?._tag === "Success", PROMPT_MS)
+}
+
+const controllerDies = (scene: Scene): void => {
+  makeTopic(scene)
+  const { controller } = scene
+  const other = scene.othersThan(controller)[1]!
+  mustDescribe(scene, other)
+  scene.cluster.node(controller).crash("killed")
+  mustDescribe(scene, other)
+}
+
+const leaderIsSilent = (scene: Scene): void => {
+  makeTopic(scene)
+  scene.pass(2_500)
+  const [silent, other] = scene.othersThan(scene.controller)
+  scene.part(silent!, scene.othersThan(silent!))
+  mustDescribe(scene, other!)
+}
+
+export const FAILOVER_SCENES: ReadonlyArray<Play> = [
+  { name: "a node that is back is sent what it lacks at once", play: returns },
+  { name: "Metadata waits for the next controller and no longer", play: controllerDies },
+  { name: "Metadata of an old topic waits for none of its leaders", play: leaderIsSilent }
+].map((scene) => ({ ...scene, nodes: 3, sets: ["fsyncJitterMs=0"], broker: SHIPPED }))
