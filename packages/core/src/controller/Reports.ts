@@ -89,6 +89,7 @@ export class Reports {
         return before === undefined || before.join() !== report.isr.join()
       }
       case "Confirmed":
+        tracked.serves = true
         tracked.settledVersion = tracked.image.configVersion
         return this.#set(tracked, "confirmed", true)
       case "CaughtUp": {

@@ -294,6 +294,8 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
         return shell.epochCommitted(event.epoch)
       case "Confirmed":
         shell.confirmed(event.epoch, event.configVersion)
+        // Only a change of the replicas waits for it.
+        if (event.configVersion === 0 && hosted.placed?.target.length === 0) return this.#telling.routine(hosted)
         return this.#telling.news(hosted)
       case "InSync":
       case "CaughtUp":
@@ -519,6 +521,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const { topicId, partition } = hosted.replica
     const configVersion = this.#image.topicById(topicId)?.partitions[partition]?.configVersion ?? 0
     hosted.reports.set(report._tag, { topicId, partition, epoch, configVersion, report })
-    this.#telling.news(hosted)
+    if (report._tag === "Serves") this.#telling.routine(hosted)
+    else this.#telling.news(hosted)
   }
 }

@@ -18,7 +18,8 @@ export const reportsOf = <D>(
 ): ReadonlyArray<PartitionReport> => {
   const reports: Array<PartitionReport> = []
   for (const { replica, reports: held } of hosted) {
-    reports.push(...held.values())
+    // "Confirmed" says that it serves, too.
+    for (const one of held.values()) if (one.report._tag !== "Serves" || !replica.confirmed) reports.push(one)
     const { topicId, partition, ahead: promised, epoch } = replica
     const image = metadata.topicById(topicId)?.partitions[partition]
     if (image === undefined) continue
@@ -40,6 +41,7 @@ const REPEATED = 20
 
 export class Telling<H> {
   readonly #untold = new Set<H>()
+  readonly #routine = new Set<H>()
   readonly #all: () => Iterable<H>
   #repeating: Iterator<H> | undefined
 
@@ -56,7 +58,13 @@ export class Telling<H> {
     this.#untold.add(replica)
   }
 
+  /** News for which nobody waits: it goes with a heartbeat that leaves anyway. */
+  routine(replica: H): void {
+    this.#routine.add(replica)
+  }
+
   forget(replica: H): void {
+    this.#routine.delete(replica)
     this.#untold.delete(replica)
   }
 
@@ -67,10 +75,12 @@ export class Telling<H> {
 
   next(): ReadonlySet<H> {
     const told = new Set<H>()
-    for (const replica of this.#untold) {
-      if (told.size === TOLD_MAX) return told
-      this.#untold.delete(replica)
-      told.add(replica)
+    for (const waiting of [this.#untold, this.#routine]) {
+      for (const replica of waiting) {
+        if (told.size === TOLD_MAX) return told
+        this.forget(replica)
+        told.add(replica)
+      }
     }
     for (let i = 0; i < REPEATED; i++) {
       this.#repeating ??= this.#all()[Symbol.iterator]()

@@ -16,6 +16,15 @@ describe("whose turn it is to be told of", () => {
     expect(telling.isUrgent).toBe(false)
   })
 
+  it("is that of routine news with the next heartbeats, behind what is urgent", () => {
+    const { all, telling } = tellingOf(600)
+    for (const one of all) telling.routine(one)
+    expect(telling.isUrgent).toBe(false)
+    telling.news(599)
+    const told = [...telling.next(), ...telling.next()]
+    expect([told[0], new Set(told).size]).toEqual([599, 600])
+  })
+
   it("comes to everybody in slices when another controller asks", () => {
     const { all, telling } = tellingOf(10_000)
     const told = new Set<number>()
