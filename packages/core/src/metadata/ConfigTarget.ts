@@ -12,7 +12,7 @@ import { brokerRulesProblem } from "../config/BrokerRules.ts"
 import { CLIENT_METRICS_CONFIGS, clientMetricsProblem } from "../config/ClientMetricsConfig.ts"
 import { type ConfigDefinition, invalidReason, isTooLong, shown, VALUE_BYTES_MAX } from "../config/ConfigDefinition.ts"
 import { GROUP_CONFIGS, groupConfigsProblem } from "../config/GroupConfig.ts"
-import { MOVE_RATE } from "../config/MoveRate.ts"
+import { MOVE_RATES } from "../config/MoveRate.ts"
 import { brokerValueOf, TOPIC_CONFIGS, topicConfigsProblem } from "../config/TopicConfig.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { ConfigResource } from "./Command.ts"
@@ -200,7 +200,7 @@ const brokerValuesProblem = (values: ReadonlyMap<string, string>, set: ReadonlyA
     return invalidRequest(`A broker may have at most ${BROKER_KEYS_MAX} keys set at run time.`)
   }
   for (const [name, text] of values) {
-    const definition = name === MOVE_RATE.name && set.includes(name) ? MOVE_RATE : BROKER_CONFIGS.get(name)
+    const definition = MOVE_RATES.has(name) && set.includes(name) ? MOVE_RATES.get(name) : BROKER_CONFIGS.get(name)
     const reason = definition === undefined ? undefined : invalidReason(definition, text)
     if (reason !== undefined) return invalidRequest(reason)
   }

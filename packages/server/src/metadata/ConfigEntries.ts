@@ -13,7 +13,7 @@ import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefiniti
 import { CLIENT_METRICS_CONFIGS } from "@chronik-effect/core/config/ClientMetricsConfig.ts"
 import { CONFIG_TYPE_ID, type ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
-import { MOVE_RATE } from "@chronik-effect/core/config/MoveRate.ts"
+import { MOVE_RATES } from "@chronik-effect/core/config/MoveRate.ts"
 import { brokerValueOf, TOPIC_CONFIGS, topicConfigValue } from "@chronik-effect/core/config/TopicConfig.ts"
 
 export interface ConfigEntry {
@@ -152,8 +152,10 @@ const entry = (
   }
 }
 
-const unlistedEntry = (name: string, sources: ReadonlyArray<SourcedValue>): ConfigEntry =>
-  name === MOVE_RATE.name ? entry(MOVE_RATE, sources[0]?.value ?? null, sources, false) : unknownEntry(name, sources)
+const unlistedEntry = (name: string, sources: ReadonlyArray<SourcedValue>): ConfigEntry => {
+  const rate = MOVE_RATES.get(name)
+  return rate === undefined ? unknownEntry(name, sources) : entry(rate, sources[0]?.value ?? null, sources, false)
+}
 
 /** As Kafka shows a key that only a plugin could know: it may be a secret. */
 const unknownEntry = (name: string, sources: ReadonlyArray<SourcedValue>): ConfigEntry => ({

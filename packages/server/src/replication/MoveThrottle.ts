@@ -1,5 +1,6 @@
 /**
- * Holds what this node copies to replicas that are being added to `leader.replication.throttled.rate`.
+ * Holds what this node copies to replicas that are being added to `leader.replication.throttled.rate`, and what it copies to each
+ * peer to its part of that one's `follower.replication.throttled.rate`.
  *
  * Replicas that count for a quorum are never held back: acks=all may be waiting for them. A piece is paid for after it was read, so
  * the rate holds on average and a batch of any size gets through.
@@ -18,13 +19,15 @@ export interface ThrottlePorts<R> {
   readonly alarm: (ring: () => void) => Alarm
   /** Undefined: no limit. */
   readonly bytesPerSecond: () => number | undefined
+  readonly bytesPerSecondTo: (peer: number) => number | undefined
   readonly isLearner: (reader: R, peer: number) => boolean
 }
 
 export class MoveThrottle<R extends HistoryReader> {
   readonly #ports: ThrottlePorts<R>
   readonly #alarm: Alarm
-  #bucket: TokenBucket | undefined
+  /** Of the limits in force: by peer, and for all together. */
+  readonly #buckets = new Map<number | "all", TokenBucket>()
   /** With the peers for which each was held back. */
   #held = new Map<R, Set<number>>()
 
@@ -40,22 +43,28 @@ export class MoveThrottle<R extends HistoryReader> {
   /** True: not now; the reader is told when to ask again. */
   holdsBack(reader: R, peer: number): boolean {
     if (!this.#ports.isLearner(reader, peer)) return false
-    const rate = this.#ports.bytesPerSecond()
-    if (rate === undefined) {
-      this.#bucket = undefined
-      return false
-    }
-    const nowMs = this.#ports.nowMs()
-    this.#bucket ??= new TokenBucket(rate, rate * BURST_SECONDS, nowMs)
-    this.#bucket.limit(rate, rate * BURST_SECONDS, nowMs)
-    if (this.#bucket.tokens(nowMs) > 0) return false
+    const { bytesPerSecond, bytesPerSecondTo, nowMs } = this.#ports
+    if (this.#allows("all", bytesPerSecond()) && this.#allows(peer, bytesPerSecondTo(peer))) return false
     this.#held.set(reader, (this.#held.get(reader) ?? new Set<number>()).add(peer))
-    this.#alarm.set(nowMs + PAUSE_MS)
+    this.#alarm.set(nowMs() + PAUSE_MS)
     return true
   }
 
+  #allows(to: number | "all", rate: number | undefined): boolean {
+    if (rate === undefined) {
+      this.#buckets.delete(to)
+      return true
+    }
+    const nowMs = this.#ports.nowMs()
+    const bucket = this.#buckets.get(to) ?? new TokenBucket(rate, rate * BURST_SECONDS, nowMs)
+    this.#buckets.set(to, bucket)
+    bucket.limit(rate, rate * BURST_SECONDS, nowMs)
+    return bucket.tokens(nowMs) > 0
+  }
+
   wasRead(reader: R, peer: number, bytes: number): void {
-    if (this.#bucket !== undefined && this.#ports.isLearner(reader, peer)) this.#bucket.take(bytes, this.#ports.nowMs())
+    if (this.#buckets.size === 0 || !this.#ports.isLearner(reader, peer)) return
+    for (const to of ["all", peer] as const) this.#buckets.get(to)?.take(bytes, this.#ports.nowMs())
   }
 
   stop(): void {

@@ -10,6 +10,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { moveBytesPerSecond } from "@chronik-effect/core/config/MoveRate.ts"
 import { type TopicSettings, topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import { intakeShare } from "@chronik-effect/core/metadata/IntakeShare.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -317,6 +318,7 @@ const makeThrottle = Effect.fnUntraced(function* (hosted: Hosted, { nowMs, alarm
     nowMs,
     alarm,
     bytesPerSecond: () => moveBytesPerSecond(metadata.brokerConfig()),
+    bytesPerSecondTo: (peer) => intakeShare(metadata.image(), peer),
     isLearner: ({ partition: { topicId, partition } }, peer) =>
       hosted.replication?.hosting.get(topicId, partition)?.placed?.adding.includes(peer) === true
   })

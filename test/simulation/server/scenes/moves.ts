@@ -1,5 +1,5 @@
 /** Replicas that are added under a throttle. */
-import { MOVE_RATE } from "@chronik-effect/core/config/MoveRate.ts"
+import { INTAKE_RATE, MOVE_RATE } from "@chronik-effect/core/config/MoveRate.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import { alterConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
@@ -11,10 +11,9 @@ const TOPIC = "t"
 const VALUE = new Uint8Array(50_000)
 const RECORDS = 100
 
-const throttle = (scene: Scene, rate: number | undefined): void => {
-  const { name } = MOVE_RATE
+const throttle = (scene: Scene, rate: number | undefined, { name } = MOVE_RATE, broker = ""): void => {
   scene.ask("the throttle", (kafka) =>
-    alterConfigs(kafka, { kind: "broker", name: "" }, [
+    alterConfigs(kafka, { kind: "broker", name: broker }, [
       rate === undefined ? { _tag: "Unset", name } : { _tag: "Set", name, value: String(rate) }
     ])
   )
@@ -26,15 +25,16 @@ const makeTopic = (scene: Scene, replicationFactor: number) => {
   return { leader, other: scene.othersThan(leader)[0]! }
 }
 
-const write = (scene: Scene, records: number): void =>
+const write = (scene: Scene, records: number, partition = 0): void =>
   scene.ask("the records", (kafka) =>
     Effect.gen(function* () {
       const producer = yield* makeProducer(kafka, { idempotent: true })
-      for (let i = 0; i < records; i++) yield* producer.send(TOPIC, 0, [{ value: VALUE }])
+      for (let i = 0; i < records; i++) yield* producer.send(TOPIC, partition, [{ value: VALUE }])
     })
   )
 
-const endAt = (scene: Scene, node: number): number => scene.partition(node, TOPIC)?.logEndOffset ?? 0
+const endAt = (scene: Scene, node: number, partition = 0): number =>
+  scene.partition(node, TOPIC, partition)?.logEndOffset ?? 0
 
 /** The node that gets the new replica. */
 const move = (scene: Scene, records: number, rate: number): number => {
@@ -52,6 +52,26 @@ const paced = (scene: Scene): void => {
   const tookMs = scene.kernel.nowMs() - since
   // The last piece of up to 1 MiB is paid for afterwards.
   scene.must(`5 MB at 1 MB/s take 3.5 to 5.5 s, not ${tookMs.toFixed(0)} ms`, tookMs > 3_500 && tookMs < 5_500)
+}
+
+const shared = (scene: Scene): void => {
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 2, replicationFactor: 1 }))
+  const leaders = [0, 1].map((partition) => scene.leaderOf(TOPIC, partition))
+  scene.must("two nodes lead", leaders[0] !== leaders[1])
+  const node = scene.othersThan(leaders[0]!).find((other) => other !== leaders[1])!
+  throttle(scene, 0, INTAKE_RATE)
+  for (const [partition, leader] of leaders.entries()) {
+    write(scene, RECORDS / 2, partition)
+    scene.ask("the move", (kafka) => reassign(kafka, TOPIC, [partition], [leader, node]))
+  }
+  const copied = () => endAt(scene, node, 0) + endAt(scene, node, 1)
+  scene.pass(200)
+  scene.must("the rate of all nodes holds for one without its own", copied() === 0)
+  throttle(scene, 1_000_000, INTAKE_RATE, String(node))
+  const since = scene.kernel.nowMs()
+  scene.until("all is copied", () => copied() === RECORDS)
+  const tookMs = scene.kernel.nowMs() - since
+  scene.must(`5 MB at 1 MB/s take 3 to 5.5 s, not ${tookMs.toFixed(0)} ms`, tookMs > 3_000 && tookMs < 5_500)
 }
 
 const lifted = (scene: Scene): void => {
@@ -73,6 +93,7 @@ const counted = (scene: Scene): void => {
 
 export const MOVE_SCENES: ReadonlyArray<Play> = [
   { name: "a move keeps to its throttle", nodes: 3, play: paced },
+  { name: "moves from two nodes share the throttle of the one that receives", nodes: 3, play: shared },
   { name: "a move goes on when its throttle is lifted", nodes: 3, play: lifted },
   { name: "a replica that counts is not throttled", nodes: 3, play: counted }
 ]
