@@ -16,101 +16,38 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import {
-  type Configuration,
-  type Entry,
-  EntryKind,
-  type Member,
-  type Snapshot,
-  sameMember
-} from "@chronik-effect/core/raft/Entry.ts"
-import type { Message } from "@chronik-effect/core/raft/Message.ts"
-import { type MembershipChange, Raft } from "@chronik-effect/core/raft/Raft.ts"
-import { defaultRaftOptions, type RaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
-import type { ProposalFate, ReadOutcome } from "@chronik-effect/core/raft/Ready.ts"
-import { Context, Deferred, Effect, Exit, Layer, Queue, Random } from "effect"
+import { type Configuration, type Member, sameMember } from "@chronik-effect/core/raft/Entry.ts"
+import { Raft } from "@chronik-effect/core/raft/Raft.ts"
+import { defaultRaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
+import { Context, Effect, Layer, Queue, Random } from "effect"
 import { Alarm } from "../actor/Alarm.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { type SupervisedOptions, supervise } from "../actor/Supervisor.ts"
 import { Disk, type DiskError } from "../io/Disk.ts"
-import { monotonicMicros, nextRound } from "../io/Turn.ts"
+import { monotonicMicros } from "../io/Turn.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"
+import {
+  type LogNetwork,
+  type LogSink,
+  noPeer,
+  Outlet,
+  type RecoveredEntries,
+  type Save,
+  storedOf
+} from "./LogOutlet.ts"
 import { ENTRY_HEADER_BYTES } from "./RaftFrames.ts"
 import { MetadataUnreadable, recoverLog } from "./RaftRecovery.ts"
-import { type CommittedEntry, RaftShell, type ShellPorts } from "./RaftShell.ts"
+import { RaftShell } from "./RaftShell.ts"
+import { type QuorumState, quorumOf, type SharedLog, sharedOf } from "./SharedLog.ts"
 import * as SnapshotFile from "./SnapshotFile.ts"
+
+export type { LogNetwork, LogSink, QuorumState, RecoveredEntries, SharedLog }
 
 /** Blocks of the WAL that a start of `layerSingle` takes: one for the vote, one for the first entry of its term. */
 export const START_BLOCKS = 2
 
-/** The newest snapshot and the committed entries after it. */
-export interface RecoveredEntries {
-  readonly snapshot: SnapshotFile.StoredSnapshot | undefined
-  readonly entries: ReadonlyArray<CommittedEntry>
-}
-
-/** The one who applies: called in order, synchronously. */
-export interface LogSink {
-  readonly committed: (entries: ReadonlyArray<CommittedEntry>) => void
-  /** Nothing more will be committed. */
-  readonly failed: (reason: string) => void
-  /** A leader's snapshot: the state is this one from now on, whatever was applied before. */
-  readonly restored?: (snapshot: Snapshot) => void
-  /** Proposals of this node that will not come back by `committed`. */
-  readonly fates?: (fates: ReadonlyArray<ProposalFate>) => void
-  readonly reads?: (reads: ReadonlyArray<ReadOutcome>) => void
-  /** Another leader, or none. */
-  readonly leaderChanged?: () => void
-}
-
 /** A leader that is busy for a while stays: one that has died is missed by its connections, long before this. */
 const PATIENCE = { electionTimeoutMs: 500, heartbeatMs: 100 }
-
-/** Offsets are exclusive ends. */
-export interface QuorumState {
-  readonly leader: Member | undefined
-  readonly term: number
-  readonly committedOffset: number
-  readonly configuration: Configuration
-  /** Of this node; of the others only where this one leads. */
-  readonly endOffsetOf: (member: Member) => number | undefined
-}
-
-/** What a log with several participants can do besides. */
-export interface SharedLog {
-  readonly leads: () => boolean
-  readonly leader: () => Member | undefined
-  readonly term: () => number
-  /** While this node leads: when it asked the question by which a majority last confirmed that. */
-  readonly confirmedMs: () => number
-  /** The leader before this one, when it was silent. */
-  readonly missed: () => Member | undefined
-  /** The connection to a node broke. */
-  readonly disconnected: (node: number) => void
-  readonly configuration: () => Configuration
-  /** This node leads, and everything that its predecessors committed lies below `endOffset`. */
-  readonly isSettledBelow: (endOffset: number) => boolean
-  readonly step: (message: Message) => void
-  /** Asks to lead, now. Others that hear a leader say no. */
-  readonly campaign: () => void
-  /** Comes back through `LogSink.reads`. */
-  readonly readIndex: (ticket: number) => void
-  readonly leaseHolds: () => boolean
-  /** `metadata.acks=leader`, for the entry just proposed: see `RaftShell.answerEarly`. */
-  readonly answerEarly: (answer: () => void) => void
-  readonly changeMembership: (ticket: number, change: MembershipChange) => ReturnType<Raft["changeMembership"]>
-  readonly transferLeadership: (to: Member) => ReturnType<Raft["transferLeadership"]>
-  /** Commands that the log held when it was opened, committed or not. Once: they are not kept. */
-  readonly takeFound: () => ReadonlyArray<Uint8Array>
-  /** A participant waits for a snapshot that is newer than the newest. */
-  readonly snapshotWanted: () => boolean
-}
-
-/** How a log reaches its other participants. */
-export interface LogNetwork {
-  readonly send: (message: Message) => void
-  readonly options?: Partial<RaftOptions>
-}
 
 export class MetadataLog extends Context.Service<
   MetadataLog,
@@ -219,7 +156,7 @@ const makeShared = Effect.fnUntraced(function* (options: {
   if (isAlone && !others) yield* lead(shell, wal)
   else shell.start()
   yield* supervise(LOG_FIBER, writeWhenThereIsRoom(shell, wal, stalls))
-  const service = serviceOf(shell, outlet, wal, files, log.snapshot, sharedOf(shell, log.recovered.entries))
+  const service = serviceOf(shell, outlet, wal, files, log.snapshot, sharedOf(shell, log.recovered.entries, nowMillis))
   yield* supervise(
     {
       name: "metadata snapshots of the leader",
@@ -242,70 +179,21 @@ const makeShared = Effect.fnUntraced(function* (options: {
   return service
 })
 
-/** A leader's snapshot on its way to the disk. */
-interface Save {
-  readonly snapshot: Snapshot
-  readonly saved: () => void
-}
-
-const storedOf = ({ index, ...rest }: Snapshot): SnapshotFile.StoredSnapshot => ({ ...rest, endOffset: index + 1 })
-
-const sharedOf = (shell: RaftShell, recovered: ReadonlyArray<Entry>): SharedLog => {
-  const { raft } = shell
-  let found = recovered
-  return {
-    leads: () => raft.role === "leader",
-    leader: () => raft.leader,
-    term: () => raft.term,
-    confirmedMs: () => raft.confirmedAtMs,
-    missed: () => raft.missed,
-    disconnected: (node) => void shell.ask((machine, nowMs) => machine.disconnected(nowMs, node)),
-    configuration: () => raft.configuration,
-    isSettledBelow: (endOffset) => raft.leaderReady && raft.commitIndex < endOffset,
-    step: (message) => shell.step(message),
-    campaign: () => void shell.ask((machine, nowMs) => machine.campaign(nowMs)),
-    readIndex: (ticket) => void shell.ask((machine, nowMs) => machine.readIndex(nowMs, ticket)),
-    answerEarly: (answer) => shell.answerEarly(answer),
-    leaseHolds: () => raft.leaseHolds(nowMillis()),
-    changeMembership: (ticket, change) =>
-      shell.ask((machine, nowMs) => machine.changeMembership(nowMs, ticket, change)) ?? "not-leader",
-    transferLeadership: (to) => shell.ask((machine, nowMs) => machine.transferLeadership(nowMs, to)) ?? "not-leader",
-    takeFound: () => {
-      const commands = found.filter(({ kind }) => kind === EntryKind.Command).map(({ payload }) => payload)
-      found = []
-      return commands
-    },
-    snapshotWanted: () => raft.snapshotWanted
-  }
-}
-
-const quorumOf = ({ raft }: RaftShell): QuorumState => ({
-  leader: raft.leader,
-  term: raft.term,
-  committedOffset: raft.commitIndex + 1,
-  configuration: raft.configuration,
-  endOffsetOf: (member) => {
-    if (sameMember(member, raft.self)) return raft.lastIndex + 1
-    const follower = raft.followers.find((one) => sameMember(one.member, member))
-    return follower === undefined ? undefined : follower.match + 1
-  }
-})
-
 const serviceOf = (
   shell: RaftShell,
-  alone: Outlet,
+  outlet: Outlet,
   wal: Wal["Service"],
   files: SnapshotFile.SnapshotFiles,
   recovered: SnapshotFile.StoredSnapshot | undefined,
   shared?: SharedLog
 ): MetadataLog["Service"] => {
   const { places } = shell
-  if (recovered !== undefined) alone.keep(recovered)
+  if (recovered !== undefined) outlet.keep(recovered)
   return MetadataLog.of({
     shared,
     quorum: () => quorumOf(shell),
-    takeRecovered: () => alone.takeRecovered(),
-    attach: (to) => alone.attach(to),
+    takeRecovered: () => outlet.takeRecovered(),
+    attach: (to) => outlet.attach(to),
     propose: (payload, ticket) => {
       if (ENTRY_HEADER_BYTES + payload.length > wal.frameBytesMax) return "too-large"
       const outcome = shell.propose(payload, ticket)
@@ -313,16 +201,16 @@ const serviceOf = (
         assert(shared !== undefined, "a quorum of one leads for as long as it runs")
         return "not-leader"
       }
-      return outcome === "busy" ? alone.refuse() : outcome
+      return outcome === "busy" ? outlet.refuse() : outcome
     },
-    room: alone.room,
+    room: outlet.room,
     durable: () => {
       shell.durable()
-      alone.progressed()
+      outlet.progressed()
     },
     failed: (error) => {
       shell.end()
-      alone.failed(error)
+      outlet.failed(error)
     },
     sealed: (sequence) => {
       shell.keepVote((sequence + 1) * wal.segmentBytes)
@@ -330,167 +218,25 @@ const serviceOf = (
     saveSnapshot: (endOffset, payload) =>
       Effect.suspend(() => {
         // A leader's snapshot may have overtaken it.
-        if (endOffset <= alone.snapshotOffset) return Effect.void
+        if (endOffset <= outlet.snapshotOffset) return Effect.void
         const snapshot = { endOffset, ...shell.headerAt(endOffset - 1), payload }
         return Effect.map(files.save(snapshot), () => {
-          if (endOffset <= alone.snapshotOffset) return
-          alone.keep(snapshot)
+          if (endOffset <= outlet.snapshotOffset) return
+          outlet.keep(snapshot)
           shell.snapshotSaved(endOffset - 1, payload.length)
         })
       }),
-    snapshotOffset: () => alone.snapshotOffset,
+    snapshotOffset: () => outlet.snapshotOffset,
     bytesSinceSnapshot: () => places.bytes,
     endOffsetBelow: (address) => {
       const last = places.lastBelow(address)
-      return last === undefined ? alone.snapshotOffset : last + 1
+      return last === undefined ? outlet.snapshotOffset : last + 1
     },
     keepVote: (address) => keepVote(shell, wal, address)
   })
 }
 
 const nowMillis = (): number => monotonicMicros() / 1000
-
-interface OutletPeers {
-  readonly network: LogNetwork
-  readonly saves: Queue.Enqueue<Save>
-}
-
-/** What comes out of the machine, and who waits for it. */
-class Outlet implements ShellPorts {
-  readonly #stalls: Queue.Enqueue<void>
-  /** What is handed out before there is an applier is what the log held when it was opened. */
-  #recovered: { snapshot: SnapshotFile.StoredSnapshot | undefined; entries: Array<CommittedEntry> } | undefined
-  #sink: LogSink | undefined
-  #failure: WalFailed | undefined
-  #refused = false
-  #room: Deferred.Deferred<void, WalFailed> | undefined
-  readonly #peers: OutletPeers | undefined
-  #raft: Raft | undefined
-  #alarm: Alarm | undefined
-  #leader: Member | undefined
-  /** The newest one; with its bytes only where a peer may ask for them. */
-  #snapshot: SnapshotFile.StoredSnapshot | undefined
-  snapshotOffset = 0
-
-  constructor(
-    stalls: Queue.Enqueue<void>,
-    snapshot: SnapshotFile.StoredSnapshot | undefined,
-    peers?: OutletPeers | undefined
-  ) {
-    this.#stalls = stalls
-    this.#peers = peers
-    this.#recovered = { snapshot, entries: [] }
-  }
-
-  takeRecovered(): RecoveredEntries {
-    const recovered = this.#recovered
-    assert(recovered !== undefined, "what the metadata log held is taken once")
-    this.#recovered = undefined
-    return recovered
-  }
-
-  attach(sink: LogSink): void {
-    assert(this.#sink === undefined, "the metadata log has one applier")
-    this.#sink = sink
-  }
-
-  committed(entries: ReadonlyArray<CommittedEntry>): void {
-    if (this.#sink !== undefined) return this.#sink.committed(entries)
-    assert(this.#recovered !== undefined, "the metadata log has an applier before its first proposal")
-    for (const entry of entries) this.#recovered.entries.push(entry)
-  }
-
-  attachMachine(raft: Raft, alarm: Alarm): void {
-    this.#raft = raft
-    this.#alarm = alarm
-  }
-
-  keep(snapshot: SnapshotFile.StoredSnapshot): void {
-    this.snapshotOffset = snapshot.endOffset
-    if (this.#peers !== undefined) this.#snapshot = snapshot
-  }
-
-  readSnapshot(index: number, at: number, maxBytes: number): Uint8Array | undefined {
-    if (this.#snapshot?.endOffset !== index + 1) return undefined
-    return this.#snapshot.payload.subarray(at, at + maxBytes)
-  }
-
-  send(messages: ReadonlyArray<Message>): void {
-    const { network } = this.#peers ?? noPeer()
-    for (const message of messages) network.send(message)
-  }
-
-  restored(snapshot: Snapshot): void {
-    if (this.#sink !== undefined) return this.#sink.restored?.(snapshot)
-    assert(this.#recovered !== undefined, "the metadata log has an applier before its first proposal")
-    this.#recovered = { snapshot: storedOf(snapshot), entries: [] }
-  }
-
-  save(snapshot: Snapshot, saved: () => void): void {
-    const { saves } = this.#peers ?? noPeer()
-    Queue.offerUnsafe(saves, { snapshot, saved })
-  }
-
-  fates(fates: ReadonlyArray<ProposalFate>): void {
-    assert(this.#peers !== undefined, "proposals of a quorum of one are committed or end with the node")
-    this.#sink?.fates?.(fates)
-  }
-
-  reads(reads: ReadonlyArray<ReadOutcome>): void {
-    this.#sink?.reads?.(reads)
-  }
-
-  pause(goOn: () => void): boolean {
-    if (this.#sink === undefined) return false
-    nextRound(goOn)
-    return true
-  }
-
-  rests(nextDeadlineMs: number): void {
-    this.#alarm?.set(nextDeadlineMs)
-    const leader = this.#raft?.leader
-    if (leader === this.#leader) return
-    this.#leader = leader
-    this.#sink?.leaderChanged?.()
-  }
-
-  stalled(): void {
-    Queue.offerUnsafe(this.#stalls, undefined)
-  }
-
-  broken(reason: string): void {
-    this.#sink?.failed(`the metadata log is broken: ${reason}`)
-  }
-
-  failed(error: WalFailed): void {
-    this.#failure = error
-    if (this.#room !== undefined) Deferred.doneUnsafe(this.#room, Exit.fail(error))
-    this.#sink?.failed(error.message)
-  }
-
-  refuse(): "no-room" {
-    this.#refused = true
-    return "no-room"
-  }
-
-  progressed(): void {
-    const room = this.#room
-    this.#refused = false
-    this.#room = undefined
-    if (room !== undefined) Deferred.doneUnsafe(room, Exit.void)
-  }
-
-  readonly room: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
-    if (this.#failure !== undefined) return Effect.fail(this.#failure)
-    if (!this.#refused) return Effect.void
-    this.#room ??= Deferred.makeUnsafe<void, WalFailed>()
-    return Deferred.await(this.#room)
-  })
-}
-
-function noPeer(): never {
-  assert(false, "a quorum of one has nobody to talk to")
-}
 
 /** A log that names others as well cannot be led by this node alone, and one that does not name it not at all (rule 18). */
 const refuseOthers = (raft: Raft, self: Member): Effect.Effect<void, MetadataUnreadable> => {
