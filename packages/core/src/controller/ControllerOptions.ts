@@ -13,6 +13,8 @@ export interface ControllerOptions {
   /** Replicas that have not answered for so long are asked again; doubles with each attempt. */
   readonly electionTimeoutMs: number
   readonly electionTimeoutMsMax: number
+  /** Lost leaders whose replicas are asked at once. With more, questions would wait for so long that they are asked again. */
+  readonly electionsMax: number
   /** Attempts without a majority after which a partition whose leader is lost is marked offline. */
   readonly offlineAttempts: number
   /** Kafka's `unclean.leader.election.enable` as it is in force for a topic. */
@@ -49,6 +51,7 @@ export const defaultControllerOptions: ControllerOptions = {
   electionGraceMs: 20,
   electionTimeoutMs: 150,
   electionTimeoutMsMax: 2_000,
+  electionsMax: 600,
   offlineAttempts: 3,
   uncleanElection: () => false,
   compacts: () => false,

@@ -13,7 +13,7 @@
  * | 21 unclean: allowed, waited for, said in the command | `#decideUnclean` |
  * | 26 a majority of the counted replicas, never fewer | `Choice` |
  *
- * Partitions whose elections begin in one turn share a round: its deadlines are theirs, so ten thousand partitions cost two
+ * Partitions whose elections begin in one turn share a round: its deadlines are theirs, so hundreds of partitions cost two
  * timers. An election ends when the image has moved, never when a command was proposed. It deliberately keeps nothing that a
  * next controller would miss: promises lie in the replicas, which report them.
  */
@@ -56,6 +56,8 @@ export class Elections {
   readonly #forced: Revisit<Tracked>
   /** Partitions whose leader is lost and for which nobody can be asked: to be marked offline. */
   readonly #offline: Revisit<Tracked>
+  /** Beyond `electionsMax`. An election that has timed out makes room: a silent replica holds up no others for long. */
+  readonly #queued = new Set<Tracked>()
 
   constructor(
     work: Work,
@@ -74,6 +76,7 @@ export class Elections {
 
   clear(): void {
     this.#clock.clear()
+    this.#queued.clear()
     this.#forming = undefined
     for (const revisit of [this.#retry, this.#forced, this.#offline]) revisit.clear()
   }
@@ -81,6 +84,7 @@ export class Elections {
   /** The partition is gone. */
   forget(tracked: Tracked): void {
     this.#close(tracked)
+    this.#queued.delete(tracked)
     for (const revisit of [this.#retry, this.#forced, this.#offline]) revisit.delete(tracked)
   }
 
@@ -105,6 +109,10 @@ export class Elections {
       tracked.offline = false
     }
     if (this.#retry.has(tracked) || !this.#isNeeded(tracked, lost)) return
+    if (lost && this.#clock.fresh >= this.#work.options.electionsMax) {
+      this.#queued.add(tracked)
+      return
+    }
     const live = this.#live(countedReplicas(tracked.image))
     if (this.#canBeAsked(tracked, live, lost)) this.#open(tracked, live)
     else if (lost && tracked.image.leader !== -1) this.#offline.add(this.#work.nowMs, tracked)
@@ -216,9 +224,15 @@ export class Elections {
     if (election?.round !== undefined) this.#clock.leave(election.round)
   }
 
-  /** The rest of a turn begins another round. */
+  /** The rest of a turn begins another round, with those for which there is room now. */
   endTurn(): void {
     this.#forming = undefined
+    let room = this.#work.options.electionsMax - this.#clock.fresh
+    for (const tracked of this.#queued) {
+      if (room-- <= 0) return
+      this.#queued.delete(tracked)
+      this.#work.dirty.add(tracked)
+    }
   }
 
   // --- answers

@@ -119,9 +119,11 @@ export class PartitionTable {
       tracked.handOver = undefined
       tracked.wantsPreferred = false
     }
-    this.#ledBy.get(before.leader)?.delete(tracked)
     tracked.image = image
-    this.#index(tracked)
+    if (image.leader !== before.leader) {
+      this.#ledBy.get(before.leader)?.delete(tracked)
+      this.#index(tracked)
+    }
     return epochMoved
   }
 

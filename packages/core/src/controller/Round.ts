@@ -23,6 +23,8 @@ export interface Round {
 export class RoundClock {
   readonly #options: ControllerOptions
   readonly #heap = new DeadlineHeap<Round>()
+  /** Elections in their first attempt. */
+  fresh = 0
 
   constructor(options: ControllerOptions) {
     this.#options = options
@@ -49,11 +51,13 @@ export class RoundClock {
   enter(round: Round, tracked: Tracked): void {
     round.members.push(tracked)
     round.open++
+    if (round.attempt === 0) this.fresh++
   }
 
   leave(round: Round): void {
     assert(round.open > 0, "nobody is left to leave this round")
     round.open--
+    if (round.attempt === 0) this.fresh--
     if (round.open === 0 && round.handle !== undefined) this.#heap.remove(round.handle)
   }
 
@@ -75,6 +79,7 @@ export class RoundClock {
   }
 
   clear(): void {
+    this.fresh = 0
     while (this.#heap.popExpired(Number.POSITIVE_INFINITY) !== undefined);
   }
 

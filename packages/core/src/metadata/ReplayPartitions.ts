@@ -211,28 +211,25 @@ const changePartitions = (
   image: MetadataImage,
   change: (partition: PartitionImage) => PartitionImage | undefined
 ): PartitionsMoved => {
-  const touched = new Map<string, Array<PartitionImage>>()
-  const changes: Array<readonly [topicId: string, partition: number]> = []
-  for (const topic of image.topics()) {
-    for (const partition of topic.partitions) {
-      const changed = change(partition)
-      if (changed === undefined) continue
-      const partitions = touched.get(topic.topicId) ?? [...topic.partitions]
-      partitions[partition.partition] = changed
-      touched.set(topic.topicId, partitions)
-      changes.push([topic.topicId, partition.partition])
-    }
+  const touched = new Map<string, ReadonlyArray<PartitionImage>>()
+  for (const { topicId, partitions } of image.topics()) {
+    const after = partitions.map((partition) => change(partition) ?? partition)
+    if (after.some((partition, i) => partition !== partitions[i])) touched.set(topicId, after)
   }
   if (touched.size === 0) return { fields: {}, partitionsChanged: [] }
   const { fields, topics } = withPartitions(image, touched)
-  return {
-    fields,
-    partitionsChanged: changes.map(([topicId, partition]) => ({ topic: topics.get(topicId)!, partition }))
+  const partitionsChanged: Array<MetadataDelta["partitionsChanged"][number]> = []
+  for (const topic of topics.values()) {
+    image.topicById(topic.topicId)!.partitions.forEach((before, partition) => {
+      if (topic.partitions[partition] !== before) partitionsChanged.push({ topic, partition })
+    })
   }
+  return { fields, partitionsChanged }
 }
 
+/** `filter` leaves room for seventeen in each list, and the image keeps thousands of them: the copy has none to spare. */
 const without = (nodes: ReadonlyArray<number>, gone: number): ReadonlyArray<number> =>
-  nodes.filter((node) => node !== gone)
+  nodes.filter((node) => node !== gone).slice()
 
 /** A node that is fenced or gone is in no in-sync set (rule 30). */
 export const withoutInSync = (image: MetadataImage, node: number): PartitionsMoved =>

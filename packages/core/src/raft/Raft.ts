@@ -305,13 +305,13 @@ export class Raft {
     if (leader?.node === node) Election.leaderDisconnected(this.#p, leader)
   }
 
-  /** Everything produced since the last call; undefined when there is nothing. */
-  ready(): Ready | undefined {
+  /** Everything produced since the last call; undefined when there is nothing. Without `applies` what is committed stays for a later one. */
+  ready(applies = true): Ready | undefined {
     const p = this.#p
     if (p.leadership !== undefined) Replication.flush(p, p.leadership)
     else ReadIndexing.forwardReads(p)
     const write = p.persistence.take(p.log)
-    const apply = this.#takeApply()
+    const apply = applies ? this.#takeApply() : []
     const { messages, fates, reads } = p
     if (write === undefined && messages.length + apply.length + fates.length + reads.length === 0) return undefined
     p.messages = []

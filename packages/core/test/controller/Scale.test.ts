@@ -8,9 +8,10 @@ import { replay } from "../../src/metadata/Replay.ts"
 /** Three nodes, all partitions led by the first, in topics of `size`. */
 class Cluster {
   image: MetadataImage = emptyImage("c")
-  readonly controller = new Controller({ ...defaultControllerOptions, opsMax: 4_000 }, new Prng(1))
+  readonly controller: Controller
 
-  constructor(count: number, size: number) {
+  constructor(count: number, size: number, electionsMax = count) {
+    this.controller = new Controller({ ...defaultControllerOptions, opsMax: 4_000, electionsMax }, new Prng(1))
     for (const nodeId of [1, 2, 3]) {
       this.#apply({
         _tag: "RegisterNode",
@@ -122,6 +123,16 @@ describe.each([
 })
 
 describe("the work of a fail-over", () => {
+  it("is taken on in parts: elections make room for the next when they are decided or time out", () => {
+    const topicsOf = (slices: ReadonlyArray<ControllerReady>) =>
+      new Set(slices.flatMap(({ promises }) => promises.flatMap((one) => one.partitions.map((p) => p.topicId)))).size
+    const cluster = new Cluster(25, 1, 10)
+    const { asked, decided } = cluster.failOver()
+    expect([topicsOf(asked), topicsOf([...asked, ...decided])]).toEqual([10, 20])
+    cluster.controller.tick(cluster.controller.nextDeadline())
+    expect(topicsOf([...asked, ...decided, ...cluster.slices()])).toBe(25)
+  })
+
   it("grows linearly", () => {
     // Of this thread alone, and the best of several: a loaded machine makes time, not work.
     const workMs = (): number => {

@@ -4,7 +4,7 @@
  * A fail-over moves thousands of partitions with one command: beyond a few they are told as one event.
  */
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
-import type { BrokerImage, MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { BrokerImage, MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Effect, Layer } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type EventLog, Events } from "../observe/EventLog.ts"
@@ -20,12 +20,17 @@ interface Move {
 
 const nodeName = (id: number): string => (id < 0 ? "nobody" : `node ${id}`)
 
-const movesIn = ({ partitionsChanged }: MetadataDelta, before: MetadataImage): ReadonlyArray<Move> =>
-  partitionsChanged.flatMap(({ topic, partition }) => {
-    const from = before.topicById(topic.topicId)?.partitions[partition]?.leader
+const movesIn = ({ partitionsChanged }: MetadataDelta, before: MetadataImage): ReadonlyArray<Move> => {
+  const moves: Array<Move> = []
+  let was: TopicImage | undefined
+  for (const { topic, partition } of partitionsChanged) {
+    if (was?.topicId !== topic.topicId) was = before.topicById(topic.topicId)
+    const from = was?.partitions[partition]?.leader
     const to = topic.partitions[partition]!.leader
-    return from === undefined || from === to ? [] : [{ topic: topic.name, partition, from, to }]
-  })
+    if (from !== undefined && from !== to) moves.push({ topic: topic.name, partition, from, to })
+  }
+  return moves
+}
 
 const tellMoves = (events: EventLog, moves: ReadonlyArray<Move>): void => {
   if (moves.length <= SINGLY_MAX) {

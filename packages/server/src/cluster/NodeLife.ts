@@ -67,6 +67,8 @@ const DISCONNECTED_MS_MAX = 300
 const PROMISE_WAIT_MS = 200
 /** So long after the desk found work in a round of the event loop, further work waits for the next round. */
 const ROUND_MS = 5
+/** An entry that changes more partitions, a fence, is work enough for its round. */
+const CHANGES_A_ROUND_MAX = 1_000
 
 interface LifeParts {
   readonly host: ClusterHost["Service"]
@@ -107,6 +109,7 @@ class Life {
   readonly #parts: LifeParts
   readonly #alarm: Alarm
   #passing = false
+  #sitsOut = false
   /** Undefined while the desk has had no work in this round. */
   #busySinceMs: number | undefined
 
@@ -176,13 +179,25 @@ class Life {
     const { host, shared } = this.#parts
     const nowMs = host.nowMs()
     const isDeposed = this.desk.controller.active && !shared.log.leads()
-    if (!isDeposed && nowMs - (this.#busySinceMs ?? nowMs) > ROUND_MS) return
+    const hasHadEnough = this.#sitsOut || nowMs - (this.#busySinceMs ?? nowMs) > ROUND_MS
+    if (hasHadEnough && !isDeposed) return
     if (!this.desk.pump() || this.#busySinceMs !== undefined) return
     this.#busySinceMs = nowMs
     nextRound(() => {
       this.#busySinceMs = undefined
       this.pass()
     })
+  }
+
+  /** Two steps: the first one only ends the round in which the sockets are being read. */
+  #sitOut(): void {
+    this.#sitsOut = true
+    nextRound(() =>
+      nextRound(() => {
+        this.#sitsOut = false
+        this.pass()
+      })
+    )
   }
 
   /** Everybody has a full session, but for those who are known to be away: whose end made this node the controller is one of them. */
@@ -204,6 +219,7 @@ class Life {
     const unsubscribe = metadata.subscribe((delta, image, whole) => {
       if (whole === true) desk.reached(image)
       else desk.applied(image, delta)
+      if (delta.partitionsChanged.length > CHANGES_A_ROUND_MAX) this.#sitOut()
       if (whole === true || delta.brokersChanged) acquaintance.follow()
     })
     shared.onNews(() => {

@@ -104,6 +104,9 @@ export class RaftShell {
   #voteAddress: number
   /** The snapshot of the first write that waits: being saved, or saved. */
   #snapshotSaved: boolean | undefined
+  /** Spent on applying since others last had their turn, over all inputs: one read of a socket may bring many. */
+  #appliedMs = 0
+  #applies = true
   #running = false
   #ended = false
 
@@ -251,23 +254,25 @@ export class RaftShell {
     return this.#putVote(this.#hardState, 0) < 0 ? "no-room" : "written"
   }
 
-  readonly #goOn = (): void => this.#run()
+  readonly #goOn = (): void => {
+    this.#appliedMs = 0
+    this.#applies = true
+    this.#run()
+  }
 
   #run(): void {
     if (this.#running || this.#ended) return
     this.#running = true
     this.#guarded(() => {
       this.#write()
-      const endsMs = this.#now() + SLICE_MS
-      for (let ready = this.raft.ready(); ready !== undefined; ready = this.raft.ready()) {
+      for (let ready = this.raft.ready(this.#applies); ready !== undefined; ready = this.raft.ready(this.#applies)) {
         const { write, messages, apply, fates, reads } = ready
         if (write !== undefined) this.#unwritten.push(write)
         this.#write()
         if (messages.length > 0) this.#ports.send(messages)
-        if (apply.length > 0) this.#apply(apply)
+        if (apply.length > 0) this.#applySlice(apply)
         if (fates.length > 0) this.#ports.fates(fates)
         if (reads.length > 0) this.#ports.reads(reads)
-        if (apply.length > 0 && this.#now() > endsMs && this.#ports.pause(this.#goOn)) return
       }
     })
     this.#running = false
@@ -365,6 +370,13 @@ export class RaftShell {
     this.#hardState = state
     this.#voteAddress = address
     return address + bytes.length
+  }
+
+  #applySlice(apply: ReadonlyArray<Apply>): void {
+    const sinceMs = this.#now()
+    this.#apply(apply)
+    this.#appliedMs += this.#now() - sinceMs
+    if (this.#appliedMs > SLICE_MS && this.#ports.pause(this.#goOn)) this.#applies = false
   }
 
   #apply(apply: ReadonlyArray<Apply>): void {

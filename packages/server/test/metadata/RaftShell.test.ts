@@ -182,12 +182,14 @@ describe("a proposal", () => {
     const { shell, wal, handed, time } = makeLeader((_, passing) => {
       passing.nowMs += 6
     })
-    time.paused.pop()
+    time.paused.pop()!()
     for (const ticket of [10, 11]) shell.propose(new Uint8Array(9_000), ticket)
     wal.sync()
     shell.durable()
     expect(handed.slice(1)).toEqual([["2 ticket 10"]])
-    expect(time.paused).toHaveLength(1)
+    // Another input of the same turn begins no slice.
+    shell.tick()
+    expect([handed.length, time.paused.length]).toEqual([2, 1])
     time.paused.pop()!()
     expect(handed.slice(2)).toEqual([["3 ticket 11"]])
   })
