@@ -13,8 +13,6 @@
  */
 
 import { assert } from "../base/Assert.ts"
-import { DeadlineHeap } from "../base/DeadlineHeap.ts"
-import { empty } from "../base/Lists.ts"
 import type { PartitionReport, Report } from "../controller/Messages.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
@@ -28,6 +26,7 @@ import { EarlyFrames } from "./EarlyFrames.ts"
 import { Flights } from "./Flights.ts"
 import { HostedReplica, type ReplicaShell } from "./HostedReplica.ts"
 import type { NodeHost } from "./NodeHost.ts"
+import { ReplicaTimers } from "./ReplicaTimers.ts"
 import { reportsOf, Telling } from "./Reports.ts"
 
 export type PromiseReply = (
@@ -97,11 +96,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   readonly #flights = new Flights<HostedReplica<D, S>>(({ replica }, peer, end) => replica.isAwaited(peer, end))
   readonly #promises = new Map<string, Array<{ readonly epoch: number; readonly reply: PromiseReply }>>()
   readonly #early: EarlyFrames<D>
-  readonly #deadlines = new DeadlineHeap<HostedReplica<D, S>>()
-  /** Nothing that a machine waits for from now on ends sooner. */
-  readonly #soonestMs: number
-  /** Had an input since their deadline was looked at. */
-  readonly #touched: Array<HostedReplica<D, S>> = []
+  readonly #timers: ReplicaTimers<D, S>
   readonly #telling = new Telling<HostedReplica<D, S>>(() => this.hosted.values())
   #image: MetadataImage
 
@@ -111,8 +106,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#options = options
     this.#ports = ports
     this.#image = image
-    const { lagTimeMaxMs, metadataWaitMs, handOverMs, retryMs, highWatermarkDelayMs } = options
-    this.#soonestMs = Math.min(lagTimeMaxMs, metadataWaitMs, handOverMs, retryMs, highWatermarkDelayMs)
+    this.#timers = new ReplicaTimers(options)
     this.#early = new EarlyFrames(options.metadataWaitMs)
   }
 
@@ -431,54 +425,22 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   /** The shell gave this replica an input of its own (an append): its deadline may be another one. */
   touched(hosted: HostedReplica<D, S>): void {
-    if (hosted.isTouched) return
-    hosted.isTouched = true
-    this.#touched.push(hosted)
+    this.#timers.touched(hosted)
   }
 
   tick(): void {
-    const nowMs = this.#host.nowMs()
-    this.#followDeadlines()
-    for (let due = this.#deadlines.popExpired(nowMs); due !== undefined; due = this.#deadlines.popExpired(nowMs)) {
-      due.deadline = undefined
-      due.replica.tick(nowMs)
-      this.touched(due)
-    }
+    this.#timers.tick(this.#host.nowMs())
   }
 
-  /**
-   * Costs what has had an input since the last call: an idle replica costs nothing. A deadline that moves away is left where it is:
-   * the replica is then looked at too early, once, instead of at each of its inputs. Deadlines within one `grainMs` are met together, at its end.
-   */
+  /** Deadlines of replicas within one `grainMs` are met together, at its end. */
   nextDeadline(grainMs = 0): number {
-    this.#followDeadlines()
-    let deadline = this.#deadlines.nextDeadline()
+    let deadline = this.#timers.next(this.#host.nowMs())
     if (grainMs > 0) deadline = Math.ceil(deadline / grainMs) * grainMs
     for (const peer of this.#sendable.keys()) {
       if (this.#ports.reaches?.(peer) === false) continue
       deadline = Math.min(deadline, this.#wasAskedEnough(peer) ? this.#host.nowMs() : this.#flights.leavesAtMs(peer))
     }
     return deadline
-  }
-
-  #followDeadlines(): void {
-    const soonMs = this.#host.nowMs() + this.#soonestMs
-    for (const hosted of this.#touched) {
-      hosted.isTouched = false
-      const known = hosted.deadline
-      if (hosted.dropped) {
-        if (known !== undefined) this.#deadlines.remove(known)
-        hosted.deadline = undefined
-        continue
-      }
-      // It is looked at soon in any case, and what began just now ends no sooner.
-      if (known !== undefined && known.deadline <= soonMs) continue
-      const due = hosted.replica.nextDeadline()
-      if (known === undefined) {
-        if (due < Number.POSITIVE_INFINITY) hosted.deadline = this.#deadlines.add(due, hosted)
-      } else if (due < known.deadline) this.#deadlines.move(known, due)
-    }
-    empty(this.#touched)
   }
 
   /** Whether the replica here takes requests as the partition's leader. */

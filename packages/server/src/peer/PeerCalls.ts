@@ -36,7 +36,7 @@ export const makeCalls = (deliver: Deliver): Effect.Effect<Calls, never, Scope.S
       Effect.succeed({
         send: (clientId: number, request: RpcMessage.FromClientEncoded) => {
           if (request._tag !== "Request") return Effect.void
-          deliver(Uint8Array.from(packr.pack([request.tag, request.payload])))
+          deliver(new Uint8Array(packr.pack([request.tag, request.payload])))
           return answer(clientId, { _tag: "Exit", requestId: request.id, exit: { _tag: "Success", value: undefined } })
         },
         supportsAck: false,

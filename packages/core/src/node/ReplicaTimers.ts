@@ -1,0 +1,63 @@
+/**
+ * When the machines of a node's replicas are to be ticked.
+ *
+ * It costs what has had an input since the last look: an idle replica costs nothing. A deadline that moves away is left where it is: the
+ * replica is then looked at too early, once, instead of at each of its inputs.
+ */
+import { DeadlineHeap } from "../base/DeadlineHeap.ts"
+import { empty } from "../base/Lists.ts"
+import type { ReplicaOptions } from "../replication/Assignment.ts"
+import type { HostedReplica, ReplicaShell } from "./HostedReplica.ts"
+
+export class ReplicaTimers<D, S extends ReplicaShell<D>> {
+  readonly #deadlines = new DeadlineHeap<HostedReplica<D, S>>()
+  /** Nothing that a machine waits for from now on ends sooner. */
+  readonly #soonestMs: number
+  /** Had an input since their deadline was looked at. */
+  readonly #touched: Array<HostedReplica<D, S>> = []
+
+  constructor(options: ReplicaOptions) {
+    const { lagTimeMaxMs, metadataWaitMs, handOverMs, retryMs, highWatermarkDelayMs } = options
+    this.#soonestMs = Math.min(lagTimeMaxMs, metadataWaitMs, handOverMs, retryMs, highWatermarkDelayMs)
+  }
+
+  touched(hosted: HostedReplica<D, S>): void {
+    if (hosted.isTouched) return
+    hosted.isTouched = true
+    this.#touched.push(hosted)
+  }
+
+  tick(nowMs: number): void {
+    this.#follow(nowMs)
+    for (let due = this.#deadlines.popExpired(nowMs); due !== undefined; due = this.#deadlines.popExpired(nowMs)) {
+      due.deadline = undefined
+      due.replica.tick(nowMs)
+      this.touched(due)
+    }
+  }
+
+  next(nowMs: number): number {
+    this.#follow(nowMs)
+    return this.#deadlines.nextDeadline()
+  }
+
+  #follow(nowMs: number): void {
+    const soonMs = nowMs + this.#soonestMs
+    for (const hosted of this.#touched) {
+      hosted.isTouched = false
+      const known = hosted.deadline
+      if (hosted.dropped) {
+        if (known !== undefined) this.#deadlines.remove(known)
+        hosted.deadline = undefined
+        continue
+      }
+      // It is looked at soon in any case, and what began just now ends no sooner.
+      if (known !== undefined && known.deadline <= soonMs) continue
+      const due = hosted.replica.nextDeadline()
+      if (known === undefined) {
+        if (due < Number.POSITIVE_INFINITY) hosted.deadline = this.#deadlines.add(due, hosted)
+      } else if (due < known.deadline) this.#deadlines.move(known, due)
+    }
+    empty(this.#touched)
+  }
+}
