@@ -2,6 +2,7 @@ import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type {
   CommitCommand,
   CommitResult,
+  ConsumerHeartbeatCommand,
   GroupCommand,
   GroupResult,
   HeartbeatResult,
@@ -14,7 +15,8 @@ import { defaultGroupConfig } from "@chronik-effect/core/group/GroupConfig.ts"
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
 import { describeGroup, fetchOffsets } from "@chronik-effect/core/group/GroupViews.ts"
 import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber, Scheduler, type Scope } from "effect"
 import { TestClock } from "effect/testing"
@@ -77,6 +79,25 @@ const member = { groupId: "g", generationId: 1, memberId: "a-1", groupInstanceId
 const sync = { _tag: "Sync", ...member, protocolType: null, protocolName: null, assignments: [] } as const
 const heartbeat = { _tag: "Heartbeat", ...member } as const
 
+const consumerBeat = (groupId: string): ConsumerHeartbeatCommand => ({
+  _tag: "ConsumerHeartbeat",
+  groupId,
+  memberId: "a",
+  memberEpoch: 0,
+  instanceId: null,
+  rackId: null,
+  rebalanceTimeoutMs: 60_000,
+  subscribedTopicNames: ["t"],
+  subscribedTopicRegex: null,
+  serverAssignor: null,
+  topicPartitions: [],
+  asker: { principal: anonymous, host: "127.0.0.1" },
+  clientId: "a",
+  clientHost: "/127.0.0.1",
+  requireMemberId: true,
+  uuid: "1"
+})
+
 const offsetOf = (shard: Shard, groupId = "g") =>
   shard.read(
     (machine) =>
@@ -103,6 +124,29 @@ describe("a coordinator's shard", () => {
       expect(shard.waiting).toBe(0)
     })
   )
+
+  for (const outcome of [ErrorCode.NONE, ErrorCode.NOT_ENOUGH_REPLICAS]) {
+    virtual(
+      `a heartbeat that writes nothing shares the fate of the write that it tells of: ${errorName(outcome)}`,
+      () =>
+        Effect.gen(function* () {
+          const log = new MemoryLog()
+          const shard = yield* open(log)
+          const ask = (command: GroupCommand) => Effect.forkChild(shard.ask(command), { startImmediately: true })
+          yield* shard.ask(consumerBeat("settled"))
+          log.hold()
+          yield* ask(commit(1, { groupId: "before" }))
+          yield* TestClock.adjust(1)
+          // One round: a join, its retry, and the retry of one that is in the log.
+          const round = yield* Effect.forEach(["g", "g", "settled"], (groupId) => ask(consumerBeat(groupId)))
+          log.failAfter(1, outcome)
+          log.release()
+          const errorCode = outcome === ErrorCode.NONE ? outcome : ErrorCode.COORDINATOR_NOT_AVAILABLE
+          const answers = yield* Effect.forEach(round, Fiber.join)
+          expect(answers).toMatchObject([{ errorCode }, { errorCode }, { errorCode: ErrorCode.NONE }])
+        })
+    )
+  }
 
   virtual("what arrives during an append shares the next batch", () =>
     Effect.gen(function* () {
