@@ -11,7 +11,7 @@ import { BUFFER_BYTES, type PooledBuffer } from "../log/SegmentFileBuffers.ts"
 import type { StorageError, StoreContext } from "../log/SegmentsContext.ts"
 import { SegmentsWriter } from "../log/SegmentsWriter.ts"
 import type { Wal } from "../wal/Wal.ts"
-import { attempt, syncWritten } from "./SettlerSync.ts"
+import { applyDurableCuts, attempt, syncWritten } from "./SettlerSync.ts"
 
 /** What the event loop waits for at a time: bytes that are copied and written, and batches that are looked at. */
 export const YIELD_BYTES = 512 * 1024
@@ -75,7 +75,11 @@ export const committedPortion = (store: PartitionStore, endOffset: number): Port
   const committed = Math.min(store.owner?.highWatermark() ?? store.logEndOffset, endOffset)
   let count = 0
   let bytes = 0
-  while (count < index.size && index.endOffsetOf(count) <= committed) bytes += index.length(count++)
+  // A replica may know of more that is committed than its own disk has: after a crash nothing would say where the files end.
+  const durable = store.context.wal.durableAddress()
+  while (count < index.size && index.endOffsetOf(count) <= committed && index.address(count) < durable) {
+    bytes += index.length(count++)
+  }
   return count === 0 || store.deleted ? undefined : { store, count, bytes, ownBytes: bytes, hasCarried: true }
 }
 
@@ -92,10 +96,7 @@ export const settlePortion = Effect.fnUntraced(function* (
   portionNow: () => Portion | undefined,
   addressOf: (portion: Portion) => number
 ) {
-  if (store.segments.hasCuts) {
-    yield* parts.wal.flushed
-    yield* attempt(() => store.segments.applyCuts())
-  }
+  if (store.segments.hasCuts) yield* applyDurableCuts(parts.wal, store)
   yield* followed(store)
   const { version } = store
   // Counted anew: after a change other batches may be there, and not yet durable ones must not get into files.

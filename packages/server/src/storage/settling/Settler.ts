@@ -327,6 +327,7 @@ const settleBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<
 })
 
 const settleCommitted = Effect.fnUntraced(function* (parts: Parts, store: PartitionStore, endOffset?: number) {
+  yield* parts.wal.flushed
   const portion = () => committedPortion(store, endOffset ?? Number.POSITIVE_INFINITY)
   while (!(yield* settlePortion(parts, store, portion, lowestAddress))) yield* Effect.yieldNow
   if (endOffset === undefined) rollHere(store)

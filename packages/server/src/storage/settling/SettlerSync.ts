@@ -79,7 +79,7 @@ export const syncOwed = Effect.fnUntraced(function* (store: PartitionStore) {
 const writeEpochs = (store: PartitionStore): void => {
   const { segments, context } = store
   const text = store.epochs.encodeText()
-  if (segments.writtenEpochs === text) return
+  if (store.deleted || segments.writtenEpochs === text) return
   const bytes = new TextEncoder().encode(text)
   const file = context.disk.open(context.disk.join(segments.directory, LEADER_EPOCH_FILE), "create")
   try {
@@ -117,11 +117,20 @@ export const syncDirectory = (disk: StoreContext["disk"], path: string): Effect.
     disk.syncDirectoryLater(path, (error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
   })
 
+/** Also the note of a cut that comes while this waits must be durable before a file is cut. */
+export const applyDurableCuts = Effect.fnUntraced(function* (wal: Wal["Service"], store: PartitionStore) {
+  let rewinds: number
+  do {
+    rewinds = store.producers.rewinds
+    yield* wal.flushed
+  } while (rewinds !== store.producers.rewinds)
+  yield* attempt(() => store.segments.applyCuts())
+})
+
 /** Cuts of a partition that no write has taken along. */
 export const settleCuts = Effect.fnUntraced(function* (wal: Wal["Service"], store: PartitionStore) {
-  yield* wal.flushed
+  yield* applyDurableCuts(wal, store)
   if (store.deleted) return
-  yield* attempt(() => store.segments.applyCuts())
   const files = [...store.segments.unsynced]
   yield* syncFiles(store.context, files)
   for (const file of files) store.segments.unsynced.delete(file)

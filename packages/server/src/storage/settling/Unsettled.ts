@@ -40,6 +40,8 @@ export class Unsettled {
     })
 
   #failed(store: PartitionStore, reason: string): undefined {
+    // Its files have gone under the settler's hands.
+    if (store.deleted) return
     if (!this.#stores.has(store)) {
       this.#stores.add(store)
       store.context.report(
