@@ -163,6 +163,8 @@ export class ProducerState {
       const baseOffset = table.baseOffset(batch)
       return { errorCode: ErrorCode.NONE, duplicate: { baseOffset, endOffset: baseOffset + count } }
     }
+    // Its last batches were cut and those before them deleted: as with one that is not known, any sequence may be the next.
+    if (newest === NO_ROW && table.hasForgotten(row)) return ACCEPTED
     const expected =
       newest === NO_ROW || table.batchEpoch(newest) !== epoch ? 0 : sequenceAfter(table.lastSequence(newest), 1)
     return first === expected ? ACCEPTED : OUT_OF_ORDER
@@ -252,10 +254,10 @@ export class ProducerState {
     const newest = table.newest(row)
     const marked = this.transactions.marks.epochOf(producerId)
     const epoch = Math.max(marked, newest === NO_ROW ? NO_EPOCH : table.batchEpoch(newest))
-    const lacksBatches = newest === NO_ROW && table.hasForgotten(row)
+    const lacksBatches = isCut && newest === NO_ROW && table.hasForgotten(row)
     const lacksMarks = marked === FORGOTTEN || (epoch === NO_EPOCH && this.transactions.firstOffsetOf(producerId) >= 0)
     if (lacksMarks && !isCut) return true
-    if (lacksBatches || (newest === NO_ROW && epoch === NO_EPOCH)) this.#remove(table, row)
+    if (newest === NO_ROW && epoch === NO_EPOCH) this.#remove(table, row)
     else table.setEpoch(row, epoch)
     return !lacksBatches && !lacksMarks
   }

@@ -27,7 +27,7 @@ import { DiskError } from "../io/Disk.ts"
 import { monotonicMicros } from "../io/Turn.ts"
 import type { Recorder } from "../observe/Recorder.ts"
 import type { PartitionStore, Read } from "../storage/log/PartitionStore.ts"
-import { saveProducers } from "../storage/log/PartitionStoreSnapshots.ts"
+import { saveGivenProducers } from "../storage/log/PartitionStoreSnapshots.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 import { type HistoryReader, type HistoryReads, PIECE_BYTES } from "./HistoryReads.ts"
 import type { MoveThrottle } from "./MoveThrottle.ts"
@@ -195,7 +195,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   /** Without room for it the log goes on all the same: only a crash before the next settling forgets it. */
   #saveProducers(): void {
     try {
-      saveProducers(this.#store)
+      saveGivenProducers(this.#store)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       const { topic, partition } = this.partition

@@ -206,7 +206,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "the directory of a partition that is gone stays",
     "topics and moves",
     "storage/log/PartitionStores.ts",
-    "    removeDirectory(context, name, identity.settings().fileDeleteDelayMs)\n",
+    "    removeDirectory(context, name, identity.settings().fileDeleteDelayMs, doomedName)\n",
     "",
     { scene: "the directory of a deleted topic goes" }
   ),

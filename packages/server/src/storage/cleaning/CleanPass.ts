@@ -85,6 +85,7 @@ export const runCleanPass = Effect.fnUntraced(function* (
   const work = new CleanWork(store.context, parts.compress)
   const pass: Pass = { ...parts, store, plan, nowMillis, work, bytesRead: 0, bytesWritten: 0, filesReplaced: 0 }
   const files = filesOf(store, plan)
+  store.cutDuringPass = Number.POSITIVE_INFINITY
   const cleanedBefore = store.cleanedOffset
   for (const file of files) file.retain()
   const isVoid = yield* Effect.ensuring(
@@ -100,6 +101,9 @@ export const runCleanPass = Effect.fnUntraced(function* (
 
 const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray<SegmentFile>) {
   const { store, plan } = pass
+  // Since the plan was made its files may have been deleted, or cut and written anew.
+  const lacksDirty = plan.endOffset > plan.dirtyFrom && files.at(-1)?.endOffset !== plan.endOffset
+  if (lacksDirty || !files.every(({ closed }) => closed)) return true
   const keys = new OffsetMap(pass.dedupeBufferBytes, plan.dirtyFrom, plan.endOffset, pass.seed)
   const transactions = new CleanTransactions(
     store.producers,
@@ -118,7 +122,8 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
   let horizon = Number.POSITIVE_INFINITY
   for (const group of groupsOf(pass, files, endOffset)) {
     const file = yield* cleanGroup(pass, group, rules)
-    if (file === undefined) return true
+    // After a cut the keys may be those of records that are no more.
+    if (file === undefined || isCut(pass, endOffset)) return true
   }
   store.cleanedOffset = Math.max(store.cleanedOffset, endOffset)
   store.producers.transactions.cleanedTo(store.cleanedOffset)
@@ -128,6 +133,8 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
   store.deleteHorizonMillis = horizon
   return false
 })
+
+const isCut = ({ store }: Pass, endOffset: number): boolean => store.cutDuringPass < endOffset
 
 /** Up to where the keys found room; undefined: the log was cut. */
 const gatherDirty = Effect.fnUntraced(function* (
@@ -276,7 +283,8 @@ const rewriteGroup = Effect.fnUntraced(function* (
   file.verified(0, file.size)
   // A replica that was added meanwhile may have read what tombstones deleted that are gone from the new file.
   const lacksTombstones = heldByAll(store) < Math.min(rules.heldByAll, file.endOffset)
-  const isSwapped = store.deleted || lacksTombstones ? false : yield* swapIn(store.segments, group, file)
+  const isVoid = store.deleted || lacksTombstones || isCut(pass, rules.endOffset)
+  const isSwapped = isVoid ? false : yield* swapIn(store.segments, group, file)
   if (!isSwapped) return "changed"
   pass.bytesWritten += file.size
   pass.filesReplaced += group.length

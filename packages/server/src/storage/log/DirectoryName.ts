@@ -22,3 +22,11 @@ export const deletedDirectoryName = (name: string): string =>
 
 /** The topic id that a directory name ends in; undefined when it is none of ours. */
 export const topicIdOfDirectory = (name: string): string | undefined => /^.+-\d+\.([\w-]{22})$/.exec(name)?.[1]
+
+/** Of a replica that has left the node by the metadata entry that ends at `at`. The name says so before the write-ahead log does. */
+export const droppedDirectoryName = (stream: number, at: number): string => `${stream}.${at}.dropped${DELETED_SUFFIX}`
+
+export const dropOfDirectory = (name: string): { readonly stream: number; readonly at: number } | undefined => {
+  const [stream = 0, at = 0] = name.split(".", 2).map(Number)
+  return name === droppedDirectoryName(stream, at) ? { stream, at } : undefined
+}

@@ -60,13 +60,19 @@ export const findFiles = (segments: Segments, recovered: RecoveredStream, walFir
     const path = disk.join(directory, segmentName(base!))
     const size = context.handles.get(path + LOG_SUFFIX).size()
     const file = new SegmentFile(context, path, base, bases[i + 1] ?? Number.MAX_SAFE_INTEGER, size)
-    if (i === bases.length - 1 && !cutTail(segments, file, end, filesEndMax)) return
+    if (i === bases.length - 1 && !cutTail(segments, file, end, filesEndMax, recovered.deletedEnd)) return
     segments.add(file)
   })
 }
 
 /** Finds where the last file ends, at `endMax` at most. False when nothing is left of it. */
-const cutTail = (segments: Segments, file: SegmentFile, endMax: number, truncatedTo: number): boolean => {
+const cutTail = (
+  segments: Segments,
+  file: SegmentFile,
+  endMax: number,
+  truncatedTo: number,
+  deletedEnd: number
+): boolean => {
   const { context } = segments
   const bytes = file.size
   let end = file.baseOffset
@@ -80,7 +86,9 @@ const cutTail = (segments: Segments, file: SegmentFile, endMax: number, truncate
   if (end === file.baseOffset && stopped > 0) {
     stopped = file.scan({ position: 0, baseOffset: file.baseOffset, lastOffset: -1 }, visit)
   }
-  if (stopped < bytes && endMax === Number.MAX_SAFE_INTEGER) {
+  // A settle was interrupted whose records have been deleted since: the file goes with what is below the log start.
+  const isDeleted = end < deletedEnd
+  if (stopped < bytes && endMax === Number.MAX_SAFE_INTEGER && !isDeleted) {
     context.report(storageMessage(file.logPath, `no batch continues the log at position ${stopped} of ${bytes}`))
   }
   file.size = stopped
@@ -92,7 +100,7 @@ const cutTail = (segments: Segments, file: SegmentFile, endMax: number, truncate
     // The note of the truncation may be recycled soon; an interrupted settle is repeated anyway.
     if (truncatedTo === endMax) handle.datasyncNow()
   }
-  return end > file.baseOffset || stopped > 0
+  return end > file.baseOffset || stopped > 0 || isDeleted
 }
 
 export const reportHole = (segments: Segments, logStartOffset: number, nextOffset: number): void => {

@@ -99,6 +99,9 @@ export class PartitionStore {
   /** When the first tombstone below `cleanedOffset` may go; Infinity: there is none. */
   deleteHorizonMillis = Number.POSITIVE_INFINITY
 
+  /** The lowest offset at which the log was cut since a pass of compaction last began. */
+  cutDuringPass = Number.POSITIVE_INFINITY
+
   /** The settler writes to its files. */
   isSettling = false
   /** Batches have passed the settler by, into files or below the log start: what a start needs of them is yet to be written. */
@@ -118,6 +121,9 @@ export class PartitionStore {
   #walSegment = -1
   /** The log start moved but the WAL had no room to note it; `noteLogStart` is tried again by retention. */
   #logStartUnnoted = false
+  /** Address of the newest frame that is no batch, and of the newest that notes a log start. */
+  #controlAddress = -1
+  #logStartAddress = -1
 
   constructor(
     identity: PartitionIdentity,
@@ -314,6 +320,7 @@ export class PartitionStore {
     }
     this.version++
     this.rolls = undefined
+    this.#losesBatches()
     this.index.keepFirst(kept)
     this.segments.truncateTo(cut)
     this.#logEndOffset = end
@@ -321,6 +328,7 @@ export class PartitionStore {
     if (epoch < 0) this.epochs.truncateTo(end)
     else this.epochs.keepTo(epoch)
     this.cleanedOffset = Math.min(this.cleanedOffset, end)
+    this.cutDuringPass = Math.min(this.cutDuringPass, end)
     this.#checkpointedOffset = Math.min(this.#checkpointedOffset, end)
     // A producer that lost all of its remembered batches has older ones only in the log.
     if (!this.producers.truncateTo(end)) replayProducers(this)
@@ -351,13 +359,14 @@ export class PartitionStore {
    */
   startAt(offset: number): void {
     if (offset <= this.#logStartOffset) return
+    this.#forgetDeletedAborts()
     this.#logStartOffset = offset
     this.version++
     this.epochs.startAt(offset)
-    this.producers.transactions.startAt(offset)
     this.segments.removeBelow(offset)
     this.context.dropped(this.stream)
     this.rolls?.dropBelow(offset)
+    if (this.index.firstOffset < offset) this.#losesBatches()
     if (this.index.size > 0 && this.index.firstOffset < offset && !this.producers.isEmpty) this.owesSnapshot = true
     // At the log end everything goes but the producers' sequences: they expire by time only.
     if (offset > this.#logEndOffset) {
@@ -399,6 +408,7 @@ export class PartitionStore {
     if (this.#logEndOffset > this.#logStartOffset) this.context.dropped(this.stream)
     this.version++
     this.rolls = undefined
+    this.#losesBatches()
     this.index.clear()
     this.producers.clear()
     for (const file of this.segments.files) file.version++
@@ -409,8 +419,16 @@ export class PartitionStore {
   noteLogStart(): boolean {
     if (this.#logStartUnnoted && this.#offsetFrame(FrameKind.LogStart, this.#logStartOffset)) {
       this.#logStartUnnoted = false
+      this.#logStartAddress = this.#controlAddress
     }
+    this.#forgetDeletedAborts()
     return !this.#logStartUnnoted
+  }
+
+  /** Not before the log start is durable: a crash would bring their records back, beside a snapshot that does not know of them. */
+  #forgetDeletedAborts(): void {
+    if (this.#logStartUnnoted || this.#logStartAddress >= this.context.wal.durableAddress()) return
+    this.producers.transactions.startAt(this.#logStartOffset)
   }
 
   /** Internal: tells the settler that a frame of this partition lies in the segment of `address`. */
@@ -419,6 +437,11 @@ export class PartitionStore {
     if (segment === this.#walSegment) return
     this.#walSegment = segment
     this.context.touched(segment, this)
+  }
+
+  /** What leaves the index is not settled: no segment may go before a checkpoint says why, or a crash would leave a hole. */
+  #losesBatches(): void {
+    if (this.index.size > 0) this.context.controlWritten(0)
   }
 
   #offsetFrame(kind: number, offset: number, news = 0): boolean {
@@ -432,6 +455,7 @@ export class PartitionStore {
   #control(kind: number, length: number, news = 0): number {
     const address = this.context.wal.reserve(kind, this.stream, length, news)
     if (address < 0) return -1
+    this.#controlAddress = address
     this.touch(address)
     this.context.controlWritten(address)
     return address

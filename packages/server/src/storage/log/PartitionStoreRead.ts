@@ -461,7 +461,7 @@ export const replayProducers = (
   } finally {
     buffer.release()
   }
-  producers.transactions.startAt(store.logStartOffset)
+  producers.transactions.startAt(store.cleanedOffset)
 }
 
 const firstHeld = ({ segments, index, logStartOffset }: PartitionStore): number => {
@@ -475,7 +475,7 @@ export const replayFiles = (store: PartitionStore, producers: ProducerState, fro
     if (file.endOffset <= fromOffset) continue
     file.scan(file.landing(Math.max(fromOffset, file.baseOffset)), (bytes, pos) => {
       const baseOffset = RecordBatch.baseOffset(bytes, pos)
-      if (baseOffset >= fromOffset) {
+      if (RecordBatch.endOffset(bytes, pos) > fromOffset) {
         producers.appended(bytes, pos, baseOffset, seenMillis(store, RecordBatch.maxTimestamp(bytes, pos)))
       }
       return true

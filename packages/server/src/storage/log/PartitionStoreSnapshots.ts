@@ -8,7 +8,8 @@
  *
  * **Shape** magic "CEPU" i32, CRC-32 u32 of the rest behind the header and then of the rest of the header, `fromOffset` i64 (every
  * batch below it is in the state), `endOffset` i64 (none at or beyond it is), length of the producers i64, length of the transactions
- * i64, the transactions as they were at `fromOffset`, the producers. The header is written last.
+ * i64, the transactions as they were at `fromOffset`, the producers. The header is written last. `fromOffset` 0 says that a leader gave the
+ * state for a log that begins anew at `endOffset`: it is on the disk before the WAL says so, and void for a log that starts earlier.
  * Before data format 5: magic "CEPT", without transactions and their length. Before format 3: magic "CEPS" i32, CRC-32 u32 of the rest,
  * both offsets as one i64, count i32.
  */
@@ -30,6 +31,8 @@ const HEADER_BYTES_BEFORE_TABLES = 16
 const NAMES = ["producers.0", "producers.1"] as const
 /** What is encoded in one turn; a state larger than that is written in the thread pool. */
 const PIECE_BYTES = 64 * 1024
+/** As `fromOffset`. No other state of an empty log has anything in it. */
+const GIVEN = 0
 
 export interface ProducerSnapshot {
   readonly path: string
@@ -44,15 +47,31 @@ export interface ProducerSnapshot {
 }
 
 /** Both files as far as they exist, the newest state first. Throws `DiskError`. */
-export const readSnapshots = (segments: Segments): ReadonlyArray<ProducerSnapshot> => {
+export const readSnapshots = (
+  segments: Segments,
+  logStartOffset = Number.POSITIVE_INFINITY
+): ReadonlyArray<ProducerSnapshot> => {
   const { disk } = segments.context
   const paths = NAMES.map((name) => disk.join(segments.directory, name)).filter((path) => disk.exists(path))
-  return paths.map((path) => readSnapshot(disk, path)).sort((a, b) => b.endOffset - a.endOffset)
+  const snapshots = paths.map((path) => {
+    const snapshot = readSnapshot(disk, path)
+    if (snapshot.fromOffset !== GIVEN) return snapshot
+    return snapshot.endOffset > logStartOffset ? unusable(path) : { ...snapshot, fromOffset: snapshot.endOffset }
+  })
+  return snapshots.sort((a, b) => b.endOffset - a.endOffset)
 }
+
+const unusable = (path: string): ProducerSnapshot => ({
+  path,
+  fromOffset: -1,
+  endOffset: -1,
+  producers: undefined,
+  transactions: undefined
+})
 
 const readSnapshot = (disk: Disk["Service"], path: string): ProducerSnapshot => {
   const bytes = readWhole(disk, path)
-  const damaged = { path, fromOffset: -1, endOffset: -1, producers: undefined, transactions: undefined }
+  const damaged = unusable(path)
   if (bytes.length < HEADER_BYTES_BEFORE_TABLES) return damaged
   if (readInt32(bytes, 0) === MAGIC_BEFORE_TABLES) {
     if (disk.crc32(bytes.subarray(8)) !== readUint32(bytes, 4)) return damaged
@@ -95,15 +114,16 @@ class SnapshotWrite {
   #at = HEADER_BYTES
   #crc = 0
 
-  constructor(store: PartitionStore) {
+  constructor(store: PartitionStore, fromOffset = store.logEndOffset) {
     const { segments } = store
     this.#disk = segments.context.disk
-    this.#fromOffset = store.logEndOffset
+    this.#fromOffset = fromOffset
     this.#tables = [...store.producers.tables]
     const { transactions } = store.producers
     this.#transactions = transactions.isEmpty ? undefined : transactions.encode()
     this.#transactionsBytes = this.#transactions?.length ?? 0
     const path = this.#disk.join(segments.directory, olderName(segments))
+    if (segments.isAbandoned) throw new DiskError({ operation: "open", path, code: "ENOENT" })
     // A synced file without a durable name is lost whole, and without a snapshot recovery takes the files to hold no producers.
     if (!this.#disk.exists(path)) segments.namesUnsynced = true
     this.file = this.#disk.open(path, "create")
@@ -217,10 +237,24 @@ const endOffsetOf = (disk: Disk["Service"], segments: Segments, name: string): n
   return readSnapshot(disk, path).endOffset
 }
 
+/** Before the older one is written over out of turn: the newer one, or its name, may still be on its way to the disk. */
+const syncNewer = (segments: Segments): void => {
+  const { disk } = segments.context
+  if (!NAMES.every((name) => disk.exists(disk.join(segments.directory, name)))) return
+  const newer = olderName(segments) === NAMES[0] ? NAMES[1] : NAMES[0]
+  const file = disk.open(disk.join(segments.directory, newer), "write")
+  try {
+    file.datasyncNow()
+  } finally {
+    file.close()
+  }
+  disk.syncDirectory(segments.directory)
+}
+
 /** Over the older one, on the caller's thread: the other still has everything should this write be torn. Answers its path. */
-const writeNow = (store: PartitionStore): string => {
+const writeNow = (store: PartitionStore, fromOffset?: number): string => {
   const { segments } = store
-  const write = new SnapshotWrite(store)
+  const write = new SnapshotWrite(store, fromOffset)
   const { file } = write
   try {
     for (let piece = write.next(); piece !== undefined; piece = write.next()) {
@@ -239,7 +273,13 @@ const writeNow = (store: PartitionStore): string => {
  * The log has begun anew, and its records do not tell what producers had done before: durable at once, since the write-ahead log has
  * nothing of it. Seldom enough for the caller's thread. Throws `DiskError`.
  */
-export const saveProducers = (store: PartitionStore): void => {
+export const saveGivenProducers = (store: PartitionStore): void => {
+  syncNewer(store.segments)
+  saveProducers(store, GIVEN)
+}
+
+/** Durable at once, on the caller's thread. Throws `DiskError`. */
+export const saveProducers = (store: PartitionStore, fromOffset?: number): void => {
   const { segments } = store
   const { disk, directory } = segments.context
   if (!segments.directoryExists) {
@@ -247,7 +287,7 @@ export const saveProducers = (store: PartitionStore): void => {
     disk.syncDirectory(directory)
     segments.directoryExists = true
   }
-  writeNow(store)
+  writeNow(store, fromOffset)
 }
 
 /**
@@ -263,6 +303,9 @@ export const replaceAhead = (store: PartitionStore, snapshots: ReadonlyArray<Pro
   if (wrong.length === 0) return
   const { segments } = store
   const { disk } = segments.context
+  // Its header may say that it is the newer one, and the only good one would be written over.
+  for (const { path, producers } of wrong) if (producers === undefined) empty(disk, path)
+  syncNewer(segments)
   const written = writeNow(store)
   for (const { path } of wrong) if (path !== written) disk.remove(path)
   disk.syncDirectory(segments.directory)
@@ -270,27 +313,36 @@ export const replaceAhead = (store: PartitionStore, snapshots: ReadonlyArray<Pro
 
 /**
  * The same when a running replica cuts its log: a snapshot is taken at the log end, so it knows batches that were not committed. Such
- * a one is emptied first, which needs no room: a start takes it for damaged and reads the log instead.
+ * a one is emptied, which needs no room: a start takes it for damaged. The new one is written first: of deleted records nothing else tells.
  */
 export const rewindSnapshots = (store: PartitionStore): void => {
   const { segments, context } = store
   const { disk } = context
   try {
     const ahead = NAMES.filter((name) => endOffsetOf(disk, segments, name) > store.logEndOffset)
-    for (const name of ahead) {
-      const file = disk.open(disk.join(segments.directory, name), "write")
-      try {
-        file.truncate(0)
-        file.datasyncNow()
-      } finally {
-        file.close()
-      }
+    if (ahead.length === 0) return
+    let written: string | undefined
+    try {
+      syncNewer(segments)
+      written = writeNow(store)
+    } finally {
+      for (const path of ahead.map((name) => disk.join(segments.directory, name)))
+        if (path !== written) empty(disk, path)
     }
-    if (ahead.length > 0) writeNow(store)
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     context.report(
       `What is known of producers in ${segments.directory} could not be cut back with the log. ${error.message}`
     )
+  }
+}
+
+const empty = (disk: Disk["Service"], path: string): void => {
+  const file = disk.open(path, "write")
+  try {
+    file.truncate(0)
+    file.datasyncNow()
+  } finally {
+    file.close()
   }
 }

@@ -23,7 +23,14 @@ import {
   type PartitionEntry,
   readCheckpoint
 } from "./Checkpoint.ts"
-import { DELETED_SUFFIX, deletedDirectoryName, partitionDirectoryName, topicIdOfDirectory } from "./DirectoryName.ts"
+import {
+  DELETED_SUFFIX,
+  deletedDirectoryName,
+  dropOfDirectory,
+  droppedDirectoryName,
+  partitionDirectoryName,
+  topicIdOfDirectory
+} from "./DirectoryName.ts"
 import { collectLogs, RecoveredStream, recoverStore } from "./LogRecovery.ts"
 import type { PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
 import { saveProducers } from "./PartitionStoreSnapshots.ts"
@@ -262,12 +269,35 @@ const readLogs = (context: StoreContext, dataDir: string, uncovered: Uncovered):
   const logs = collectLogs(context.wal, checkpoint)
   uncovered.address = logs.uncoveredAddress
   const directories = new Set(disk.list(directory))
-  // A killed process may have left their names in the page cache only, and from here on they count as made.
-  if (directories.size > 0) disk.syncDirectory(directory)
+  // A killed process may have left their names in the page cache only, and from here on they count as made. Before there are any, the
+  // same holds for the name of what is to hold them.
+  disk.syncDirectory(directories.size > 0 ? directory : dataDir)
   // The clean part describes the WAL of the last run: from the first append on it would be wrong.
   if (checkpoint?.clean)
     writeWhole(disk, dataDir, CHECKPOINT_FILE, encodeCheckpoint(withoutClean(checkpoint), disk.crc32))
-  return { streams: logs.streams, directories }
+  const recovering = { streams: logs.streams, directories }
+  completeDrops(context, recovering)
+  return recovering
+}
+
+/** A crash has come between the end of a replica's files and the note of it: what the WAL has of that log is no log. */
+const completeDrops = (context: StoreContext, { streams, directories }: Recovering): void => {
+  for (const name of directories) {
+    const drop = dropOfDirectory(name)
+    const known = drop && streams.get(drop.stream)
+    if (drop === undefined || (known?.hostedAt ?? 0) >= drop.at) continue
+    streams.set(drop.stream, droppedStream(known?.promised ?? 0, drop.at))
+    // Without room for the note the directory is not swept, and tells the next start.
+    if (!noteDropped(context, drop.stream, drop.at)) directories.delete(name)
+  }
+}
+
+const droppedStream = (promised: number, at: number): RecoveredStream => {
+  const kept = new RecoveredStream()
+  kept.promised = promised
+  kept.hostedAt = at
+  kept.dropped = true
+  return kept
 }
 
 /** What was recovered and not yet asked for. */
@@ -303,22 +333,22 @@ const deleteStore = (
   context: StoreContext,
   stores: Map<number, PartitionStore>,
   recovering: Recovering,
-  store: PartitionStore
+  store: PartitionStore,
+  doomedName?: string
 ): void => {
   store.markDeleted()
   stores.delete(store.stream)
   context.uncleaned.delete(store)
   const { segments, identity } = store
-  if (!segments.directoryExists) return
-  for (const file of segments.files) for (const path of file.paths) context.handles.close(path)
-  segments.files = []
-  segments.unfinished.length = 0
-  segments.directoryExists = false
+  // The settler may have made it just now.
+  const hasDirectory = segments.directoryExists || context.disk.exists(segments.directory)
+  segments.abandon()
+  if (!hasDirectory) return
   const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
   // A node that starts may learn of the deletion before it sweeps what nobody has asked for.
   recovering.directories.delete(name)
   try {
-    removeDirectory(context, name, identity.settings().fileDeleteDelayMs)
+    removeDirectory(context, name, identity.settings().fileDeleteDelayMs, doomedName)
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     context.report(`The directory of a deleted topic stays until the next start. ${error.message}`)
@@ -332,12 +362,8 @@ const dropStore = (
   store: PartitionStore,
   at: number
 ): void => {
-  const kept = new RecoveredStream()
-  kept.promised = store.promised
-  kept.hostedAt = at
-  kept.dropped = true
-  recovering.streams.set(store.stream, kept)
-  deleteStore(context, stores, recovering, store)
+  recovering.streams.set(store.stream, droppedStream(store.promised, at))
+  deleteStore(context, stores, recovering, store, droppedDirectoryName(store.stream, at))
 }
 
 const noteDropped = (context: StoreContext, stream: number, at: number): boolean => {
@@ -349,8 +375,13 @@ const noteDropped = (context: StoreContext, stream: number, at: number): boolean
   return true
 }
 
-const removeDirectory = ({ disk, directory, removals }: StoreContext, name: string, delayMs: number): void => {
-  let doomed = disk.join(directory, deletedDirectoryName(name))
+const removeDirectory = (
+  { disk, directory, removals }: StoreContext,
+  name: string,
+  delayMs: number,
+  doomedName = deletedDirectoryName(name)
+): void => {
+  let doomed = disk.join(directory, doomedName)
   // A replica that comes and goes may leave a second directory while the first one waits.
   for (let n = 2; disk.exists(doomed); n++) doomed = disk.join(directory, deletedDirectoryName(`${name}.${n}`))
   disk.rename(disk.join(directory, name), doomed)

@@ -13,7 +13,7 @@ export const recoverProducers = (store: PartitionStore, recovered: RecoveredStre
     if (recovered.clean.producers.length > 0) producers.decode(recovered.clean.producers)
     return
   }
-  const snapshots = store.segments.directoryExists ? readSnapshots(store.segments) : []
+  const snapshots = store.segments.directoryExists ? readSnapshots(store.segments, store.logStartOffset) : []
   const hasFiles = store.segments.files.length > 0
   // Where no snapshot can be used the files tell, from their beginning.
   let known = snapshots.length > 0 && hasFiles ? store.segments.firstOffset : -1
@@ -34,8 +34,8 @@ export const recoverProducers = (store: PartitionStore, recovered: RecoveredStre
     producers.clear()
   }
   const replay = (batches: ReadonlyArray<RecoveredBatch>) => {
-    for (const { baseOffset, header, maxTimestamp } of batches) {
-      if (header !== undefined && baseOffset >= known)
+    for (const { baseOffset, endOffset, header, maxTimestamp } of batches) {
+      if (header !== undefined && endOffset > known)
         producers.appended(header, 0, baseOffset, seenMillis(store, maxTimestamp))
     }
   }
@@ -44,6 +44,7 @@ export const recoverProducers = (store: PartitionStore, recovered: RecoveredStre
   // Without any snapshot no batch in files has a producer: the settler writes one before it lets the first such batch go.
   if (known >= 0 && known < store.segments.endOffset) replayFiles(store, producers, known)
   replay([...recovered.belowStart, ...(known < 0 ? recovered.inFiles : []), ...recovered.batches])
-  producers.transactions.startAt(store.logStartOffset)
+  // The WAL still tells of aborted transactions that compaction has taken out of the files, marker and all.
+  producers.transactions.startAt(Math.max(store.logStartOffset, store.cleanedOffset))
   replaceAhead(store, snapshots)
 }

@@ -25,9 +25,15 @@ export interface RemovalParts {
   readonly monotonicMillis: () => number
 }
 
+interface Removal {
+  readonly path: string
+  /** The log that it was a part of. Once that is abandoned the file has gone with its directory, and the path may be another's. */
+  readonly of: { readonly isAbandoned: boolean } | undefined
+}
+
 export class Removals {
   readonly #parts: RemovalParts
-  readonly #waiting = new DeadlineHeap<string>()
+  readonly #waiting = new DeadlineHeap<Removal>()
   readonly #wakeUps: Queue.Queue<void>
   #isHurried = false
 
@@ -40,8 +46,8 @@ export class Removals {
     return this.#waiting.size
   }
 
-  later(path: string, delayMs: number): void {
-    this.#waiting.add(this.#parts.monotonicMillis() + delayMs, path)
+  later(path: string, delayMs: number, of?: Removal["of"]): void {
+    this.#waiting.add(this.#parts.monotonicMillis() + delayMs, { path, of })
     Queue.offerUnsafe(this.#wakeUps, undefined)
   }
 
@@ -55,8 +61,8 @@ export class Removals {
   /** On the caller's thread: only at the stop. Deleted topics are left to the next start, which finds them. Throws `DiskError`. */
   finishNow(): void {
     const { disk, handles } = this.#parts
-    for (const path of this.#due(Number.POSITIVE_INFINITY)) {
-      if (disk.list(path).length > 0) continue
+    for (const { path, of } of this.#due(Number.POSITIVE_INFINITY)) {
+      if (of?.isAbandoned || disk.list(path).length > 0) continue
       handles.close(path)
       disk.remove(path)
     }
@@ -68,10 +74,10 @@ export class Removals {
   readonly #loop = Effect.fnUntraced(function* (this: Removals) {
     while (true) {
       const now = this.#parts.monotonicMillis()
-      const paths = this.#due(this.#isHurried || this.#isShort() ? Number.POSITIVE_INFINITY : now)
+      const due = this.#due(this.#isHurried || this.#isShort() ? Number.POSITIVE_INFINITY : now)
       this.#isHurried = false
-      if (paths.length > 0) {
-        yield* this.#removeAll(paths)
+      if (due.length > 0) {
+        yield* this.#removeAll(due)
         continue
       }
       const woken = Queue.take(this.#wakeUps)
@@ -81,12 +87,10 @@ export class Removals {
     }
   })
 
-  #due(now: number): Array<string> {
-    const paths: Array<string> = []
-    for (let path = this.#waiting.popExpired(now); path !== undefined; path = this.#waiting.popExpired(now)) {
-      paths.push(path)
-    }
-    return paths
+  #due(now: number): Array<Removal> {
+    const due: Array<Removal> = []
+    for (let one = this.#waiting.popExpired(now); one !== undefined; one = this.#waiting.popExpired(now)) due.push(one)
+    return due
   }
 
   #isShort(): boolean {
@@ -96,9 +100,13 @@ export class Removals {
   }
 
   /** Once the WAL's word on them is durable. Failures are left to the next start. */
-  readonly #removeAll = Effect.fnUntraced(function* (this: Removals, paths: ReadonlyArray<string>) {
+  readonly #removeAll = Effect.fnUntraced(function* (this: Removals, due: ReadonlyArray<Removal>) {
     yield* this.#parts.wal.flushed
-    for (const path of paths) {
+    for (const { path, of } of due) {
+      if (of?.isAbandoned) {
+        this.#parts.handles.close(path)
+        continue
+      }
       yield* this.#remove(path).pipe(
         Effect.catchTag("DiskError", (error) =>
           Effect.logWarning(`${path} could not be removed and is tried again at the next start: ${error.message}`)

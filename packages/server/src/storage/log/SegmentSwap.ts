@@ -47,9 +47,9 @@ export interface Swap {
 }
 
 /** Whether `old` still are neighbours in the log, as they were when their cleaning began. */
-const isCurrent = (segments: Segments, old: ReadonlyArray<SegmentFile>): boolean => {
+const isCurrent = (segments: Segments, old: ReadonlyArray<SegmentFile>, endOffset: number): boolean => {
   const at = segments.files.indexOf(old[0]!)
-  return at >= 0 && old.every((file, i) => segments.files[at + i] === file)
+  return at >= 0 && old.at(-1)!.endOffset === endOffset && old.every((file, i) => segments.files[at + i] === file)
 }
 
 /**
@@ -66,19 +66,19 @@ export const swapIn = Effect.fnUntraced(function* (
   const { context } = segments
   assert(segments.unfinished.length === 0, "a swap begins when the one before it is finished")
   assert(
-    file.baseOffset === old[0]!.baseOffset && file.endOffset === old.at(-1)!.endOffset,
-    "a cleaned file must hold exactly the offsets of the files that it replaces"
+    file.baseOffset === old[0]!.baseOffset && file.endOffset >= old.at(-1)!.endOffset,
+    "a cleaned file must hold the offsets of the files that it replaces"
   )
   const from = file.logPath
   const swapPath = from.slice(0, -CLEANED_SUFFIX.length) + SWAP_SUFFIX
-  if (!isCurrent(segments, old)) return false
+  if (!isCurrent(segments, old, file.endOffset)) return false
   yield* attempt(() => {
     context.handles.close(from)
     context.disk.rename(from, swapPath)
     file.movedTo(swapPath)
   })
   yield* syncDirectory(context.disk, segments.directory).pipe(Effect.onError(() => takeBack(segments, swapPath)))
-  if (!isCurrent(segments, old)) {
+  if (!isCurrent(segments, old, file.endOffset)) {
     yield* takeBack(segments, swapPath)
     return false
   }

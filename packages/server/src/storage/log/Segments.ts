@@ -36,6 +36,8 @@ export class Segments {
   readonly unfinished: Array<Swap> = []
   /** Why the cleaner must leave this partition alone until the next start. */
   notCleanable: string | undefined
+  /** The log has ended here. The names of its files may be those of a later log of the same partition: none is touched any more. */
+  isAbandoned = false
   /** Cut in memory, not yet on disk. */
   #cuts: Array<{ readonly file: SegmentFile; readonly removed: boolean }> = []
 
@@ -80,6 +82,18 @@ export class Segments {
   add(file: SegmentFile): void {
     if (this.files.length === 0) this.files = [file]
     else this.files.push(file)
+  }
+
+  /** The directory goes as a whole. */
+  abandon(): void {
+    const files = [...this.files, ...this.#cuts.map(({ file }) => file)]
+    for (const file of files) for (const path of file.paths) this.context.handles.close(path)
+    this.isAbandoned = true
+    this.files = []
+    this.#cuts = []
+    this.unsynced.clear()
+    this.unfinished.length = 0
+    this.directoryExists = false
   }
 
   /** Base of the batch in which `offset` lies. Throws `StorageError`. */
@@ -151,6 +165,7 @@ export class Segments {
         this.unsynced.add(file)
         continue
       }
+      this.unsynced.delete(file)
       for (const path of file.paths) {
         // A new file of this name may come at once; the old one must be out of its way.
         handles.close(path)
@@ -175,7 +190,7 @@ export class Segments {
 
   /** A file that is no part of the log any more. */
   removeLater(path: string): void {
-    this.context.removals.later(path, this.#deleteDelayMs())
+    this.context.removals.later(path, this.#deleteDelayMs(), this)
   }
 
   /** Readers in flight keep what they have begun to read. */

@@ -150,7 +150,7 @@ export class SegmentsWriter {
       if (created) {
         for (const path of file.paths) {
           handles.close(path)
-          disk.remove(path)
+          if (!this.#segments.isAbandoned) disk.remove(path)
         }
         continue
       }

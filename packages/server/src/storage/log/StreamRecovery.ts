@@ -63,6 +63,11 @@ export class RecoveredStream {
   #endOffset = 0
   #sorted = true
 
+  /** Where the batches in the WAL end that are below the log start; 0 where files are known to reach beyond that. */
+  get deletedEnd(): number {
+    return this.settledOffset > this.logStartOffset ? 0 : Math.min(this.#endOffset, this.logStartOffset)
+  }
+
   add(batch: RecoveredBatch): void {
     if (batch.written !== undefined) return this.#place(batch as PlacedBatch)
     if (batch.baseOffset < this.#endOffset) this.#sorted = false
