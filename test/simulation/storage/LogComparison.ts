@@ -1,0 +1,115 @@
+/** Holds a store against a state of the model. Each comparison answers the first difference as a sentence, or nothing. */
+import { readMarker } from "@chronik-effect/core/record/ControlRecord.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/server/io/Compression.ts"
+import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
+import { abortedOf, type Entry, type Excuses, isMarker, type LogState, NOW_MILLIS, transactionsOf } from "./LogModel.ts"
+
+type Difference = string | undefined
+
+/** offset → the name of its record or what its marker says, and whether a reader of committed records drops it. */
+export type Seen = ReadonlyMap<number, { readonly name: string; readonly isDropped: boolean }>
+
+/** Reads as Kafka's consumer does: a producer's records are dropped from where it is told so until its next abort. */
+export const seenIn = (store: PartitionStore, bytes: Uint8Array): Seen => {
+  const seen = new Map<number, { name: string; isDropped: boolean }>()
+  const told = [...store.producers.transactions.abortedBetween(store.logStartOffset, store.logEndOffset)]
+  const dropping = new Set<number>()
+  for (let pos = 0; pos < bytes.length; pos += RecordBatch.sizeInBytes(bytes, pos)) {
+    const base = RecordBatch.baseOffset(bytes, pos)
+    if (!RecordBatch.verifyCrc(bytes, pos)) throw new Error(`the batch at ${base} is damaged`)
+    while (told.length > 0 && told[0]!.firstOffset < RecordBatch.endOffset(bytes, pos)) {
+      dropping.add(told.shift()!.producerId)
+    }
+    const marker = readMarker(bytes, pos)
+    if (marker !== undefined) {
+      if (!marker.committed) dropping.delete(marker.producerId)
+      seen.set(base, { name: markerName(marker.committed ? "commit" : "abort", marker), isDropped: false })
+      continue
+    }
+    const isDropped = RecordBatch.isTransactional(bytes, pos) && dropping.has(RecordBatch.producerId(bytes, pos))
+    for (const { offset, value } of readAllRecords(bytes, pos, decompress, bytes.length) ?? []) {
+      seen.set(offset, { name: String.fromCharCode(...value!.subarray(0, value!.indexOf(0x20))), isDropped })
+    }
+  }
+  return seen
+}
+
+const markerName = (kind: string, of: Pick<Entry, "producerId" | "producerEpoch" | "coordinatorEpoch">): string =>
+  `${kind} ${of.producerId}/${of.producerEpoch}/${of.coordinatorEpoch}`
+
+const differs = (what: string, found: unknown, due: unknown): Difference =>
+  found === due ? undefined : `${what} is ${String(found)}, not ${String(due)}`
+
+export const differenceOf = (store: PartitionStore, seen: Seen, log: LogState, excuses: Excuses): Difference =>
+  inRecords(seen, log, excuses) ??
+  inEpochs(store, log) ??
+  inProducers(store, log, excuses) ??
+  inTransactions(store, log, excuses)
+
+const inRecords = (seen: Seen, log: LogState, { compacted }: Excuses): Difference => {
+  const aborted = abortedOf(log)
+  for (const entry of log.entries) {
+    for (let offset = Math.max(entry.base, log.start); offset < entry.end; offset++) {
+      const record = entry.records[offset - entry.base]
+      const found = seen.get(offset)
+      if (found === undefined && compacted.has(record ?? entry)) continue
+      const difference =
+        differs(`the record at ${offset}`, found?.name, record?.name ?? markerName(entry.kind, entry)) ??
+        differs(`that the record at ${offset} is aborted`, found?.isDropped, aborted.has(entry))
+      if (difference !== undefined) return difference
+    }
+  }
+  return undefined
+}
+
+const inEpochs = (store: PartitionStore, log: LogState): Difference => {
+  // Of an empty log that has lost its last marker nothing tells the epoch before it.
+  if (log.start === log.end && store.epochs.size === 0 && log.epochs.at(-1)?.start !== log.end) return undefined
+  for (let offset = log.start; offset <= log.end; offset++) {
+    const due = log.epochs.findLast(({ start }) => start <= offset)?.epoch ?? -1
+    if (store.leaderEpochAt(offset) !== due) return differs(`the epoch at ${offset}`, store.leaderEpochAt(offset), due)
+  }
+  return differs("the latest epoch", store.epochs.latestEpoch, log.epochs.at(-1)?.epoch ?? -1)
+}
+
+const inProducers = ({ producers }: PartitionStore, log: LogState, excuses: Excuses): Difference => {
+  const written = Map.groupBy(log.entries, ({ producerId }) => producerId)
+  written.delete(-1)
+  const known = new Map(Array.from(producers.entries(), (one) => [one.producerId, one]))
+  for (const id of known.keys()) if (!written.has(id)) return `producer ${id} is known and has written nothing`
+  const isLost = (entry: Entry | undefined) =>
+    entry !== undefined && excuses.outlived.has(entry) && (entry.base < log.start || excuses.compacted.has(entry))
+  for (const [id, own] of written) {
+    const [batch, marker] = [own.findLast((entry) => !isMarker(entry)), own.findLast(isMarker)]
+    if (isLost(batch) || isLost(marker)) continue
+    const epoch = own.at(-1)!.producerEpoch
+    const last = batch?.producerEpoch === epoch ? batch : undefined
+    const retry = last && producers.checkSequence(id, epoch, last.sequence, last.records.length, NOW_MILLIS)
+    const lastSequence = last === undefined ? -1 : last.sequence + last.records.length - 1
+    const difference =
+      differs(`the epoch of producer ${id}`, known.get(id)?.epoch, epoch) ??
+      differs(`the last sequence of producer ${id}`, known.get(id)?.lastSequence, lastSequence) ??
+      differs(`the offset for a retry of producer ${id}`, retry?.duplicate?.baseOffset, last?.base)
+    if (difference !== undefined) return difference
+    if (marker !== undefined && excuses.compacted.has(marker)) continue
+    const [found, due] = [producers.transactions.coordinatorEpochOf(id), marker?.coordinatorEpoch ?? -1]
+    if (found !== due) return differs(`the coordinator of producer ${id}`, found, due)
+  }
+  return undefined
+}
+
+const inTransactions = ({ producers }: PartitionStore, log: LogState, excuses: Excuses): Difference => {
+  let open = 0
+  for (const { producerId, entries, marker } of transactionsOf(log)) {
+    if (marker !== undefined) continue
+    const found = producers.transactions.firstOffsetOf(producerId)
+    if (found >= 0) open++
+    const held = entries.find(({ end }) => end > log.start)
+    const coversHeld = held === undefined || (found >= 0 && found <= held.base)
+    if (found === entries[0]!.base || (excuses.ended.has(entries[0]!) && coversHeld)) continue
+    return differs(`the first offset of the transaction of producer ${producerId}`, found, entries[0]!.base)
+  }
+  return differs("the number of open transactions", producers.transactions.openCount, open)
+}

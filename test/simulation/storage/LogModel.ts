@@ -1,0 +1,159 @@
+/** What one replica's log must be, as plain lists. A state is never changed, so that those which a crash may leave can all be kept. */
+import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
+
+export const NOW_MILLIS = 1_700_000_000_000
+/** Batches, and markers, of one producer that are known without the log. */
+const REMEMBERED = 5
+
+export interface ModelRecord {
+  readonly offset: number
+  readonly key: string
+  /** No two records of a history have the same. */
+  readonly name: string
+}
+
+export interface Entry {
+  readonly kind: "plain" | "idempotent" | "transactional" | "commit" | "abort"
+  readonly base: number
+  readonly end: number
+  readonly records: ReadonlyArray<ModelRecord>
+  readonly valueBytes: number
+  readonly producerId: number
+  readonly producerEpoch: number
+  readonly sequence: number
+  readonly coordinatorEpoch: number
+}
+
+export interface LogState {
+  readonly hostedAt: number
+  readonly start: number
+  readonly end: number
+  /** Deleted and compacted ones too. */
+  readonly entries: ReadonlyArray<Entry>
+  readonly epochs: ReadonlyArray<{ readonly epoch: number; readonly start: number }>
+}
+
+export const emptyLog = (hostedAt: number): LogState => ({ hostedAt, start: 0, end: 0, entries: [], epochs: [] })
+
+export const isMarker = ({ kind }: Entry): boolean => kind === "commit" || kind === "abort"
+
+export const appended = (log: LogState, entry: Entry): LogState => ({
+  ...log,
+  end: entry.end,
+  entries: [...log.entries, entry]
+})
+
+export const cutAt = (log: LogState, end: number, epoch: number): LogState => ({
+  ...log,
+  end,
+  entries: log.entries.filter((entry) => entry.end <= end),
+  epochs: log.epochs.filter((one) => one.epoch <= epoch)
+})
+
+export interface Transaction {
+  readonly producerId: number
+  readonly entries: Array<Entry>
+  marker?: Entry
+}
+
+export const transactionsOf = (log: LogState): ReadonlyArray<Transaction> => {
+  const all: Array<Transaction> = []
+  const open = new Map<number, Transaction>()
+  for (const entry of log.entries) {
+    const { producerId } = entry
+    const known = open.get(producerId)
+    if (isMarker(entry) && known !== undefined) {
+      known.marker = entry
+      open.delete(producerId)
+    } else if (entry.kind === "transactional") {
+      const transaction = known ?? { producerId, entries: [] }
+      if (known === undefined) all.push(transaction)
+      open.set(producerId, transaction)
+      transaction.entries.push(entry)
+    }
+  }
+  return all
+}
+
+export const abortedOf = (log: LogState): ReadonlySet<Entry> =>
+  new Set(transactionsOf(log).flatMap(({ entries, marker }) => (marker?.kind === "abort" ? entries : [])))
+
+/** What a log need not know, by all that it has been through. */
+export class Excuses {
+  /** Compaction may have taken these. */
+  readonly compacted = new Set<ModelRecord | Entry>()
+  /** Only the log itself tells of these, should all that their producer wrote later be cut. */
+  readonly outlived = new Set<Entry>()
+  /** First batches of transactions whose end was committed: the same. */
+  readonly ended = new Set<Entry>()
+
+  appended({ entries }: LogState): void {
+    const last = entries.at(-1)!
+    const alike = entries.filter((one) => one.producerId === last.producerId && isMarker(one) === isMarker(last))
+    for (const entry of alike.slice(0, -REMEMBERED)) this.outlived.add(entry)
+  }
+
+  committed(log: LogState, offset: number): void {
+    for (const { entries, marker } of transactionsOf(log)) {
+      if (marker !== undefined && marker.base < offset) this.ended.add(entries[0]!)
+    }
+  }
+
+  /** The cleaner is at work, and everything below `committed` is committed. */
+  cleaning(log: LogState, committed: number): void {
+    const unstable = transactionsOf(log).filter(({ marker }) => marker === undefined || marker.base >= committed)
+    const held = unstable.flatMap(({ entries }) => entries).filter(({ end }) => end > log.start)
+    const stable = Math.min(committed, ...held.map(({ base }) => base))
+    const aborted = abortedOf(log)
+    const newer = new Set<string>()
+    for (const entry of log.entries.filter(({ end }) => end <= stable).reverse()) {
+      for (const record of entry.records.toReversed()) {
+        if (aborted.has(entry) || newer.has(record.key)) this.compacted.add(record)
+        else newer.add(record.key)
+      }
+      if (entry.records.every((record) => this.compacted.has(record))) this.compacted.add(entry)
+    }
+  }
+}
+
+/** A batch that may come next. Producers come and go: those with even ids write in transactions. */
+export const nextEntry = (log: LogState, random: Prng, serial: number, valueBytes: number, share: number): Entry => {
+  const producerId = random.chance(share) ? Math.floor(serial / 25) + random.below(3) : -1
+  const own = log.entries.filter((entry) => entry.producerId === producerId)
+  const last = own.at(-1)
+  const isOpen = last?.kind === "transactional"
+  const marks = producerId % 2 === 0 && random.chance(isOpen ? 0.5 : 0.1)
+  const numbered = producerId % 2 === 0 ? "transactional" : "idempotent"
+  const producerEpoch = (last?.producerEpoch ?? 0) + (random.chance(marks ? 0.6 : isOpen ? 0 : 0.1) ? 1 : 0)
+  const before = own.findLast((entry) => !isMarker(entry) && entry.producerEpoch === producerEpoch)
+  const count = marks ? 0 : random.pick([1, 1, 3])
+  const records = Array.from({ length: count }, (_, i) => {
+    return { offset: log.end + i, key: `k${random.below(8)}`, name: `${serial}.${i}` }
+  })
+  return {
+    kind: producerId < 0 ? "plain" : marks ? random.pick(["commit", "abort"] as const) : numbered,
+    base: log.end,
+    end: log.end + Math.max(1, count),
+    records,
+    valueBytes: marks ? 0 : Math.ceil(valueBytes / count),
+    producerId,
+    producerEpoch,
+    sequence: before === undefined ? 0 : before.sequence + before.records.length,
+    coordinatorEpoch: Math.floor(serial / 10)
+  }
+}
+
+export const bytesOf = (entry: Entry): Uint8Array => {
+  const { kind, producerId, producerEpoch, coordinatorEpoch } = entry
+  const timestamp = NOW_MILLIS
+  if (isMarker(entry)) {
+    return buildMarkerBatch({ producerId, producerEpoch, committed: kind === "commit", coordinatorEpoch, timestamp })
+  }
+  const records = entry.records.map(({ key, name }) => {
+    return { timestamp, key: Buffer.from(key), value: Buffer.alloc(name.length + 1 + entry.valueBytes, `${name} `) }
+  })
+  const producer = { producerId, producerEpoch, baseSequence: entry.sequence, transactional: kind === "transactional" }
+  return buildBatch(records, kind === "plain" ? {} : producer)
+}

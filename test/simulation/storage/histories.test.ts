@@ -1,0 +1,324 @@
+/** Short histories in which files are ahead of the write-ahead log, or a log follows another under the same name. */
+import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
+import {
+  saveGivenProducers,
+  saveProducers,
+  writeSnapshot
+} from "@chronik-effect/server/storage/log/PartitionStoreSnapshots.ts"
+import { segmentName } from "@chronik-effect/server/storage/log/SegmentFile.ts"
+import { describe, expect, it } from "vitest"
+import { append, openStream, readAll, SETTINGS } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
+import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
+import { seenIn } from "./LogComparison.ts"
+import { NOW_MILLIS } from "./LogModel.ts"
+import { type Layers, PLACED_BYTES_MIN, StorageProcess } from "./StorageProcess.ts"
+
+const timestamp = NOW_MILLIS
+/** Enough for anything that is not held back. */
+const TURNS = 200
+
+const by = (producerId: number, baseSequence = 0, transactional = false) => ({
+  producerId,
+  producerEpoch: 0,
+  baseSequence,
+  transactional
+})
+
+/** Its key is the first letter of its name. */
+const record = (name: string, producer: Partial<ReturnType<typeof by>> = {}, bytes = 0) =>
+  buildBatch([{ timestamp, key: Buffer.from(name[0]!), value: Buffer.from(`${name} `.padEnd(bytes)) }], producer)
+
+const marker = (producerId: number, committed: boolean) =>
+  buildMarkerBatch({ producerId, producerEpoch: 0, committed, coordinatorEpoch: 3, timestamp })
+
+class Replica {
+  readonly settings = { ...SETTINGS, fileDeleteDelayMs: 60_000, maxCompactionLagMs: 1e12, minCleanableDirtyRatio: 0 }
+  readonly disk: SimulatedDisk
+  readonly process: StorageProcess
+  readonly layers: Layers
+  readonly usually: SimulatedDisk["later"]
+
+  static async on(disk = new SimulatedDisk(1)): Promise<Replica> {
+    const process = new StorageProcess(disk)
+    const replica = new Replica(disk, process, await process.start())
+    if (replica.store.hostedAt === 0) replica.store.noteHosted(1)
+    replica.layers.settler.begin()
+    await replica.put()
+    return replica
+  }
+
+  constructor(disk: SimulatedDisk, process: StorageProcess, layers: Layers) {
+    this.disk = disk
+    this.process = process
+    this.layers = layers
+    this.usually = disk.later
+  }
+
+  get store() {
+    return openStream(this.layers, 1, this.settings)
+  }
+
+  put(...batches: ReadonlyArray<Uint8Array>) {
+    for (const batch of batches) expect(append(this.store, batch)).toBeDefined()
+    return this.process.run("a flush", this.layers.wal.flushed)
+  }
+
+  async settled(...batches: ReadonlyArray<Uint8Array>) {
+    await this.put(...batches)
+    await this.process.run("a settle", this.layers.settler.settleNow(this.store))
+  }
+
+  compaction() {
+    this.settings.compacts = true
+    this.layers.stores.context.uncleaned.add(this.store)
+    return this.layers.cleaner.round
+  }
+
+  turns(count = TURNS) {
+    let left = count
+    return this.process.until("some turns", () => left-- === 0)
+  }
+
+  /** Syncs of such files that begin from now on end when they are called. */
+  hold(suffix: string): Array<() => void> {
+    const { disk } = this
+    const later = this.usually
+    const held: Array<() => void> = []
+    let isMeant = false
+    disk.onOperation = (_, path) => {
+      isMeant = path.endsWith(suffix)
+    }
+    disk.later = (operation, done) => (operation === "datasync" && isMeant ? held.push(done) : later(operation, done))
+    return held
+  }
+
+  leaveAndReturn() {
+    this.layers.stores.drop(this.store, 2)
+    this.layers.stores.noteDropped(1, 2)
+    this.store.noteHosted(3)
+  }
+
+  beginAnew(offset: number, producerId: number) {
+    const given = new ProducerState()
+    given.appended(record("given", by(producerId)), 0, 0, timestamp)
+    this.store.truncateTo(this.store.logStartOffset)
+    this.store.startAt(offset)
+    this.store.producers.decode(given.encode())
+    saveGivenProducers(this.store)
+  }
+
+  crashed(loss: Loss = "lost") {
+    const left = this.disk.crash(loss, 1)
+    this.process.abandon()
+    return Replica.on(left)
+  }
+
+  get producers() {
+    return Array.from(this.store.producers.entries(), ({ producerId }) => producerId).sort()
+  }
+
+  /** What a reader of committed records is given. */
+  async names() {
+    const { store } = this
+    const bytes = await this.process.run("a read", readAll(store, store.logStartOffset, store.logEndOffset, 1e6))
+    const seen = [...seenIn(store, bytes).values()]
+    return seen.filter(({ name, isDropped }) => !isDropped && !name.includes("/")).map(({ name }) => name)
+  }
+}
+
+describe("a replica that leaves the node", () => {
+  it("has left after a crash that took the note of it, and not the end of its files", async () => {
+    const replica = await Replica.on()
+    await replica.settled(record("a"))
+    await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+    replica.leaveAndReturn()
+    const next = await replica.crashed()
+    next.layers.stores.sweep(() => true)
+    await next.turns()
+    expect((await next.crashed("killed")).store).toMatchObject({ hostedAt: 2, logEndOffset: 0 })
+  })
+
+  it("loses no file of its next log to a removal that waited for the former one", async () => {
+    const replica = await Replica.on()
+    await replica.settled(record("old"))
+    replica.store.startAt(1)
+    replica.leaveAndReturn()
+    await replica.settled(record("new"))
+    replica.layers.stores.context.removals.hurry()
+    await replica.turns()
+    expect(await replica.names()).toEqual(["new"])
+  })
+
+  it("loses none to a settle of the former one, and nothing is reported", async () => {
+    const replica = await Replica.on()
+    await replica.put(record("old"))
+    const held = replica.hold(".log")
+    replica.process.fork(replica.layers.settler.settleNow(replica.store))
+    await replica.process.until("a sync", () => held.length > 0)
+    replica.disk.later = replica.usually
+    replica.leaveAndReturn()
+    for (const name of ["a", "b"]) await replica.put(record(name, {}, PLACED_BYTES_MIN))
+    held[0]!()
+    await replica.turns()
+    expect(await replica.names()).toEqual(["a", "b"])
+  })
+})
+
+describe("what a leader gives of producers to a log that begins anew", () => {
+  it("is there after a crash, also as the first thing in a data directory", async () => {
+    const replica = await Replica.on()
+    replica.beginAnew(5, 8)
+    await replica.put()
+    expect((await replica.crashed()).producers).toEqual([8])
+  })
+
+  it("does not take the place of the only snapshot that is durable", async () => {
+    const replica = await Replica.on()
+    replica.beginAnew(5, 8)
+    const unsynced = await replica.process.run("a snapshot", writeSnapshot(replica.store))
+    unsynced.close()
+    replica.beginAnew(9, 6)
+    expect((await replica.crashed()).producers).toEqual([8])
+  })
+
+  it("is not taken for that of the old log, which a crash has brought back", async () => {
+    const replica = await Replica.on()
+    await replica.settled(record("a", by(7)))
+    replica.beginAnew(5, 8)
+    const next = await replica.crashed("killed")
+    expect([await next.names(), next.producers]).toEqual([["a"], [7]])
+  })
+})
+
+describe("aborted transactions", () => {
+  it("stay hidden where a crash takes back the deletion of their records", async () => {
+    const replica = await Replica.on()
+    await replica.put(record("aborted", by(7, 0, true)), marker(7, false), record("b"))
+    replica.store.startAt(2)
+    saveProducers(replica.store)
+    expect(await (await replica.crashed("killed")).names()).toEqual(["b"])
+  })
+
+  it("that compaction has removed hide nothing later, though the write-ahead log still has them", async () => {
+    const replica = await Replica.on()
+    replica.settings.segmentBytes = 1.5 * PLACED_BYTES_MIN
+    await replica.put(record("aborted", by(7, 0, true)), marker(7, false), record("b", by(7, 1, true)), marker(7, true))
+    for (const name of ["c", "d", "e"]) {
+      replica.settings.compacts = false
+      await replica.put(record(name, {}, PLACED_BYTES_MIN))
+      if (name !== "c") await replica.process.run("compaction", replica.compaction())
+    }
+    expect(await (await replica.crashed()).names()).toEqual(["b", "c", "d", "e"])
+  })
+})
+
+describe("a cut", () => {
+  it("reaches no file before its note is durable, also one that comes while the settler waits for another", async () => {
+    const replica = await Replica.on()
+    await replica.settled(record("a"), record("b"), record("c"))
+    await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+    const held = replica.hold(".wal")
+    replica.store.truncateTo(2)
+    replica.process.fork(replica.layers.settler.settleNow(replica.store))
+    await replica.turns()
+    const truncations = replica.disk.counts.get("truncate")
+    replica.store.truncateTo(1)
+    held[0]!()
+    await replica.turns()
+    expect(replica.disk.counts.get("truncate")).toBe(truncations)
+  })
+
+  it("of all of a file that was cut before leaves nothing to sync", async () => {
+    const replica = await Replica.on()
+    await replica.settled(record("a"), record("b"))
+    replica.store.truncateTo(1)
+    await replica.settled()
+    replica.store.truncateTo(0)
+    await expect(replica.process.stop()).resolves.toBeUndefined()
+  })
+
+  it("keeps what deleted records have told of producers, wherever a crash meets it", async () => {
+    for (let operations = 0; operations < 5; operations++) {
+      const replica = await Replica.on()
+      replica.beginAnew(5, 8)
+      await replica.settled(record("a", by(7)))
+      await replica.settled(record("b", by(7, 1)))
+      let [left, disk] = [operations, replica.disk]
+      replica.disk.onOperation = () => {
+        if (left-- === 0) disk = disk.crash("killed", 1)
+      }
+      replica.store.truncateTo(5)
+      expect((await Replica.on(disk)).producers).toEqual([7, 8])
+    }
+  })
+
+  it("of more batches than are remembered keeps what a deleted marker has told", async () => {
+    const replica = await Replica.on()
+    await replica.put(marker(7, true), ...Array.from({ length: 6 }, (_, i) => record("a", by(7, i, true))))
+    replica.store.startAt(1)
+    replica.store.truncateTo(1)
+    const { producers } = replica.store
+    expect([producers.epochOf(7), producers.transactions.coordinatorEpochOf(7)]).toEqual([0, 3])
+  })
+})
+
+it("what others have committed is not settled before this disk has it: nothing would say where the files end", async () => {
+  const replica = await Replica.on()
+  await replica.settled(record("a"))
+  const written: Array<string> = []
+  replica.disk.onWrite = (path) => written.push(path)
+  replica.hold(".wal")
+  append(replica.store, record("b"))
+  replica.process.fork(replica.layers.settler.settleNow(replica.store))
+  await replica.turns()
+  expect(written.filter((path) => path.endsWith(".log"))).toEqual([])
+})
+
+it("a segment of the write-ahead log stays until the deletion of its records is durable", async () => {
+  const replica = await Replica.on()
+  const { wal, stores, settler } = replica.layers
+  const held = replica.hold(".log")
+  while (!wal.segments()[0]!.sealed) await replica.put(record("a", {}, 9000))
+  replica.process.fork(settler.idle)
+  await replica.process.until("a sync", () => held.length > 0)
+  await replica.process.run("a checkpoint", stores.checkpoint)
+  replica.hold(".wal")
+  replica.store.startAt(replica.store.logEndOffset)
+  held[0]!()
+  await replica.turns()
+  expect(settler.stats.segments).toBe(0)
+})
+
+it("a torn file of records that have been deleted since is no damage, and goes", async () => {
+  const replica = await Replica.on()
+  await replica.put(record("a"))
+  const held = replica.hold(".log")
+  replica.process.fork(replica.layers.settler.settleNow(replica.store))
+  await replica.process.until("a sync", () => held.length > 0)
+  replica.store.startAt(1)
+  await replica.put()
+  const path = `${replica.store.segments.directory}/${segmentName(0)}.log`
+  replica.disk.service.open(path, "write").write(new Uint8Array(20), 0, 20, 0)
+  const next = await replica.crashed("killed")
+  await next.process.stop()
+  expect(next.disk.service.exists(path)).toBe(false)
+})
+
+it.each(["deletion", "cut"])("compaction gives way to a %s at any moment, and goes on afterwards", async (change) => {
+  for (let turns = 0; turns < 24; turns++) {
+    const replica = await Replica.on()
+    await replica.settled(record("a"), record("k1"), record("k2"))
+    await replica.put(record("z"))
+    replica.process.fork(replica.compaction())
+    await replica.turns(turns)
+    if (change === "deletion") replica.store.startAt(3)
+    else replica.store.truncateTo(1)
+    await replica.turns()
+    await replica.settled(record("m1"), record("m2"))
+    await replica.put(record("y"))
+    await replica.process.run("compaction", replica.compaction())
+    expect(await (await replica.crashed()).names()).toEqual([change === "cut" ? "a" : "z", "m2", "y"])
+  }
+})
