@@ -8,6 +8,7 @@ import {
   writeSnapshot
 } from "@chronik-effect/server/storage/log/PartitionStoreSnapshots.ts"
 import { segmentName } from "@chronik-effect/server/storage/log/SegmentFile.ts"
+import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
 import { append, openStream, readAll, SETTINGS } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
 import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
@@ -40,11 +41,11 @@ class Replica {
   readonly layers: Layers
   readonly usually: SimulatedDisk["later"]
 
-  static async on(disk = new SimulatedDisk(1)): Promise<Replica> {
+  static async on(disk = new SimulatedDisk(1), settles = true): Promise<Replica> {
     const process = new StorageProcess(disk)
     const replica = new Replica(disk, process, await process.start())
     if (replica.store.hostedAt === 0) replica.store.noteHosted(1)
-    replica.layers.settler.begin()
+    if (settles) replica.layers.settler.begin()
     await replica.put()
     return replica
   }
@@ -304,6 +305,30 @@ it("a torn file of records that have been deleted since is no damage, and goes",
   const next = await replica.crashed("killed")
   await next.process.stop()
   expect(next.disk.service.exists(path)).toBe(false)
+})
+
+it("a batch that was carried forward and then settled by itself does not cost those that follow it in files", async () => {
+  const replica = await Replica.on(new SimulatedDisk(1), false)
+  const { wal, settler } = replica.layers
+  const other = openStream(replica.layers, 2)
+  const fill = (sequence: number) =>
+    replica.process.until("a full segment", () => {
+      if (wal.segments().at(-1)!.sequence > sequence) return true
+      append(other, record("other", {}, 9000))
+      return false
+    })
+  await replica.put(record("a"))
+  await fill(0)
+  await replica.put(record("b", {}, 9000), record("c", {}, 9000))
+  await fill(1)
+  await replica.put()
+  // Between the two segments: the copy of the first batch lies in the third.
+  settler.dependent("a request", () => Effect.sync(() => replica.process.fork(settler.settleNow(replica.store, 1))))
+  settler.begin()
+  await replica.process.run("settling", settler.idle)
+  await replica.put(record("d"))
+  await replica.turns()
+  expect(await (await replica.crashed()).names()).toEqual(["a", "b", "c", "d"])
 })
 
 it.each(["deletion", "cut"])("compaction gives way to a %s at any moment, and goes on afterwards", async (change) => {

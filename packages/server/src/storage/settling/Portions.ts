@@ -65,8 +65,6 @@ interface Written {
   readonly portion: Portion
   readonly writer: SegmentsWriter
   readonly version: number
-  /** Of the segment being settled. */
-  readonly startAddress: number
 }
 
 /** Everything that is committed below `endOffset`, wherever it lies; its copies stay in the WAL until their segments go. */
@@ -83,18 +81,11 @@ export const committedPortion = (store: PartitionStore, endOffset: number): Port
   return count === 0 || store.deleted ? undefined : { store, count, bytes, ownBytes: bytes, hasCarried: true }
 }
 
-export const lowestAddress = ({ store: { index }, count }: Portion): number => {
-  let lowest = Number.POSITIVE_INFINITY
-  for (let i = 0; i < count; i++) lowest = Math.min(lowest, index.address(i))
-  return lowest
-}
-
 /** False: the log has changed meanwhile, and nothing of it counts. */
 export const settlePortion = Effect.fnUntraced(function* (
   parts: PortionParts,
   store: PartitionStore,
-  portionNow: () => Portion | undefined,
-  addressOf: (portion: Portion) => number
+  portionNow: () => Portion | undefined
 ) {
   if (store.segments.hasCuts) yield* applyDurableCuts(parts.wal, store)
   yield* followed(store)
@@ -102,13 +93,12 @@ export const settlePortion = Effect.fnUntraced(function* (
   // Counted anew: after a change other batches may be there, and not yet durable ones must not get into files.
   const portion = portionNow()
   if (portion === undefined) return true
-  const startAddress = addressOf(portion)
   store.isSettling = true
   const gather = parts.context.buffers.lease(BUFFER_BYTES)
   const input = parts.context.buffers.lease(BUFFER_BYTES)
   const beginsAt = (offset: number) => store.rolls?.beginsAt(offset) ?? false
   const writer = new SegmentsWriter(store.segments, store.identity.settings(), beginsAt, gather.bytes)
-  return yield* writePortion(parts, { portion, writer, version, startAddress }, input).pipe(
+  return yield* writePortion(parts, { portion, writer, version }, input).pipe(
     Effect.onExit((exit) =>
       Effect.sync(() => {
         store.isSettling = false
@@ -132,7 +122,7 @@ const discard = (parts: PortionParts, writer: SegmentsWriter, store: PartitionSt
 }
 
 const writePortion = Effect.fnUntraced(function* (parts: PortionParts, written: Written, input: PooledBuffer) {
-  const { portion, writer, version, startAddress } = written
+  const { portion, writer, version } = written
   const { store, count } = portion
   for (let i = 0; i < count; ) {
     if (store.version !== version || store.deleted) return yield* voided(writer)
@@ -149,8 +139,9 @@ const writePortion = Effect.fnUntraced(function* (parts: PortionParts, written: 
   if (store.version !== version || store.deleted) return yield* voided(writer)
   yield* attempt(() => confirm(parts, written))
   // The copies that were carried forward outlive this segment in the WAL. Recovery must not take them for the end of the
-  // log when what followed them is in files only: the checkpoint says up to where files are right.
-  if (portion.hasCarried) parts.context.controlWritten(startAddress)
+  // log when what followed them is in files only: the checkpoint says up to where files are right. Before any segment
+  // goes: what follows a copy may lie in an older segment than the copy does.
+  if (portion.hasCarried) parts.context.controlWritten(0)
   return true
 })
 

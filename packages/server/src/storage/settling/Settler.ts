@@ -31,7 +31,6 @@ import { Lateness } from "./Lateness.ts"
 import {
   committedPortion,
   isIn,
-  lowestAddress,
   type Portion,
   type PortionParts,
   portionOf,
@@ -320,7 +319,7 @@ const settleBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<
     if (parts.unsettled.has(store)) continue
     const portion = () => (store.version === version ? committedPortion(store, logEndOffset) : undefined)
     // A shortage is told when its segment is due, and must not keep that from going first.
-    yield* Effect.catch(parts.unsettled.watch(store, settlePortion(parts, store, portion, lowestAddress)), (error) =>
+    yield* Effect.catch(parts.unsettled.watch(store, settlePortion(parts, store, portion)), (error) =>
       error instanceof WalFailed ? Effect.fail(error) : Effect.logDebug(error.message)
     )
   }
@@ -329,7 +328,7 @@ const settleBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<
 const settleCommitted = Effect.fnUntraced(function* (parts: Parts, store: PartitionStore, endOffset?: number) {
   yield* parts.wal.flushed
   const portion = () => committedPortion(store, endOffset ?? Number.POSITIVE_INFINITY)
-  while (!(yield* settlePortion(parts, store, portion, lowestAddress))) yield* Effect.yieldNow
+  while (!(yield* settlePortion(parts, store, portion))) yield* Effect.yieldNow
   if (endOffset === undefined) rollHere(store)
 })
 
@@ -342,7 +341,7 @@ const settlePortions = (parts: Parts, sequence: number, portions: ReadonlyArray<
       const { segmentBytes } = parts.wal
       const portion = () => portionOf(store, sequence, segmentBytes)
       const settle = Effect.gen(function* () {
-        while (!(yield* settlePortion(parts, store, portion, () => sequence * segmentBytes))) yield* Effect.yieldNow
+        while (!(yield* settlePortion(parts, store, portion))) yield* Effect.yieldNow
         parts.unsettled.settled(store)
       })
       yield* parts.unsettled.watch(store, settle)
