@@ -37,6 +37,8 @@ export class Member {
   #knownUntilMs = 0
   /** The last heartbeat was answered. Otherwise the next one says everything, and is told everything. */
   #isHeard = false
+  /** Of the first heartbeat since then. */
+  #firstAskedMs = 0
 
   constructor(world: ClientWorld, kafka: KafkaClient, id: string, topic: string) {
     this.#world = world
@@ -71,6 +73,7 @@ export class Member {
   readonly #beat = Effect.gen({ self: this }, function* (this: Member) {
     const askedMs = this.#nowMs()
     if (this.#epoch > 0 && askedMs > this.#knownUntilMs) this.#world.cover("member.perhaps forgotten")
+    if (this.#isHeard) this.#firstAskedMs = askedMs
     const joins = this.#epoch === 0
     const owned = [...this.#positions.keys()]
     const answer = yield* this.#kafka.atCoordinator(GROUP, (connection) => {
@@ -90,7 +93,10 @@ export class Member {
       return yield* brokerError(answer.errorCode, `${this.id}'s heartbeat`, answer.errorMessage)
     }
     this.#epoch = answer.memberEpoch
-    this.#knownUntilMs = askedMs + SESSION_MS * KNOWN_SHARE
+    // Its time to give a partition up may have begun with a heartbeat whose answer was lost.
+    const kept = answer.assignment?.topicPartitions.flatMap(({ partitions }) => partitions) ?? owned
+    const sinceMs = owned.every((partition) => kept.includes(partition)) ? askedMs : this.#firstAskedMs
+    this.#knownUntilMs = sinceMs + SESSION_MS * KNOWN_SHARE
     if (this.#nowMs() > this.#knownUntilMs) {
       // The answer took so long that somebody else may own it by now.
       this.#forget()

@@ -16,6 +16,7 @@ it("draws its share, and of too many as many late ones as early ones", () => {
     answered = listener as () => void
     return () => {}
   }
+  // The sample never looks into a row, so a number can say which request it was.
   const sample = sampleOf({ listen, last: () => [request as unknown as Recorded] }, 0.1, new Prng(1))
   const among = (requests: number) => {
     for (request = 0; request < requests; request++) answered()
