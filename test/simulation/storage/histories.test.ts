@@ -347,3 +347,16 @@ it.each(["deletion", "cut"])("compaction gives way to a %s at any moment, and go
     expect(await (await replica.crashed()).names()).toEqual([change === "cut" ? "a" : "z", "m2", "y"])
   }
 })
+
+it("a file of an unfinished settle that a power cut brings back after a clean stop becomes no part of the log", async () => {
+  const replica = await Replica.on()
+  await replica.settled(record("a"))
+  const { directory } = replica.store.segments
+  await replica.process.stop()
+  replica.disk.service.open(`${directory}/${segmentName(2)}.log`, "create").datasyncNow()
+  replica.disk.service.syncDirectory(directory)
+  const next = await replica.crashed()
+  await next.settled(record("b"), record("c"))
+  await next.process.run("a checkpoint", next.layers.stores.checkpoint)
+  expect(await (await next.crashed()).names()).toEqual(["a", "b", "c"])
+})

@@ -24,6 +24,26 @@ export const restoreFiles = (segments: Segments, clean: CleanPartition): void =>
   }
 }
 
+const removeFile = (segments: Segments, base: number): void => {
+  const { disk } = segments.context
+  for (const suffix of [LOG_SUFFIX, INDEX_SUFFIX, TIME_INDEX_SUFFIX]) {
+    disk.remove(disk.join(segments.directory, segmentName(base) + suffix))
+  }
+  segments.namesUnsynced = true
+}
+
+/**
+ * Before the files grow from `offset` on. A start after a clean stop reads no directory, and a power cut may have brought back what an
+ * unfinished settle had made: once the log has passed such a file, a start after a crash would take it for a part of it.
+ */
+export const removeStrays = (segments: Segments, offset: number): void => {
+  if (segments.hasUnappliedCuts) return
+  for (const name of segments.context.disk.list(segments.directory)) {
+    const base = name.endsWith(LOG_SUFFIX) ? Number(name.slice(0, -LOG_SUFFIX.length)) : -1
+    if (base >= offset && base !== segments.files.at(-1)?.baseOffset) removeFile(segments, base)
+  }
+}
+
 /** Ten thousand directories are listed in a start: each once, unless a crash has interrupted a swap in it. */
 const namesAfterSwaps = (segments: Segments): ReadonlyArray<string> => {
   const { context, directory } = segments
@@ -48,12 +68,7 @@ export const findFiles = (segments: Segments, recovered: RecoveredStream, walFir
     if (!Number.isSafeInteger(base)) continue
     if (base < end) bases.push(base)
     // Made by a settle that was not finished, or cut: the WAL holds what counts of it.
-    else {
-      for (const suffix of [LOG_SUFFIX, INDEX_SUFFIX, TIME_INDEX_SUFFIX]) {
-        disk.remove(disk.join(directory, segmentName(base) + suffix))
-      }
-      segments.namesUnsynced = true
-    }
+    else removeFile(segments, base)
   }
   bases.sort((a, b) => a - b)
   bases.forEach((base, i) => {

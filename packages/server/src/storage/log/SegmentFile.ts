@@ -52,6 +52,8 @@ export class SegmentFile {
   isBeingWritten = false
   /** Its indexes have entries that were never saved. */
   indexesBehind = false
+  /** It lies below the log start, and may be gone from the disk. */
+  isRemoved = false
   /** Takes no more batches: the cleaner has it in hand, or has made it. */
   closed = false
   /** When the first of its cleaned tombstones may go; Infinity: there is none. undefined: not known since the start. */

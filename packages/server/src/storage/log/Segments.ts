@@ -66,6 +66,11 @@ export class Segments {
     return this.#cuts.length > 0 || this.unsynced.size > 0 || this.namesUnsynced
   }
 
+  /** Files on the disk still hold what was cut. */
+  get hasUnappliedCuts(): boolean {
+    return this.#cuts.length > 0
+  }
+
   /** The file that holds `offset`, which must lie between first and end offset. */
   find(offset: number): SegmentFile {
     let low = 0
@@ -195,6 +200,7 @@ export class Segments {
 
   /** Readers in flight keep what they have begun to read. */
   #remove(file: SegmentFile): void {
+    file.isRemoved = true
     file.whenUnread(() => {
       for (const path of file.paths) this.removeLater(path)
     })

@@ -8,6 +8,7 @@
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { DiskError } from "../../io/Disk.ts"
+import { removeStrays } from "./FileRecovery.ts"
 import { SegmentFile, segmentName } from "./SegmentFile.ts"
 import type { Segments } from "./Segments.ts"
 
@@ -61,6 +62,9 @@ export class SegmentsWriter {
   /** Adds the batch `bytes[pos, pos + size)`. Returns whether it wrote to a file (a good moment to yield). */
   add(bytes: Uint8Array, pos: number, size: number): boolean {
     const timestamp = RecordBatch.maxTimestamp(bytes, pos)
+    if (this.#pending.length === 0 && !this.#segments.namesRecovered) {
+      removeStrays(this.#segments, RecordBatch.baseOffset(bytes, pos))
+    }
     let pending = this.#pending.at(-1) ?? this.#adopt()
     let wrote = false
     if (pending === undefined || this.#mustRoll(pending, RecordBatch.baseOffset(bytes, pos))) {
@@ -148,6 +152,7 @@ export class SegmentsWriter {
     for (const { file, created, bytesSinceIndexBefore } of this.#pending) {
       file.isBeingWritten = false
       if (created) {
+        this.#segments.namesUnsynced = true
         for (const path of file.paths) {
           handles.close(path)
           if (!this.#segments.isAbandoned) disk.remove(path)

@@ -104,11 +104,13 @@ export const syncFiles = (context: StoreContext, files: ReadonlyArray<SegmentFil
   Effect.forEach(
     files,
     (file) =>
-      Effect.acquireUseRelease(
-        attempt(() => context.handles.pin(file.logPath)),
-        datasync,
-        (handle) => Effect.sync(() => context.handles.unpin(file.logPath, handle))
-      ).pipe(Effect.uninterruptible),
+      file.isRemoved
+        ? Effect.void
+        : Effect.acquireUseRelease(
+            attempt(() => context.handles.pin(file.logPath)),
+            datasync,
+            (handle) => Effect.sync(() => context.handles.unpin(file.logPath, handle))
+          ).pipe(Effect.uninterruptible),
     { concurrency: SYNCS_AT_ONCE, discard: true }
   )
 
