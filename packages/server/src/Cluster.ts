@@ -20,6 +20,7 @@ import { beginSettling, directoryOf, type Ground, layerNode } from "./Layers.ts"
 import { liveBrokerViews } from "./metadata/ClusterView.ts"
 import { ControllerOrders } from "./metadata/ControllerOrders.ts"
 import { MetadataLog } from "./metadata/MetadataLog.ts"
+import { MetadataError } from "./metadata/MetadataState.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import { layerPeerSecurity, peersUseTls } from "./network/PeerSecurity.ts"
@@ -154,6 +155,7 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
     Effect.gen(function* () {
       const node = yield* NodeLife
       const { failure } = yield* BatchProposer
+      const metadata = yield* MetadataStore
       const refused = noted({ refused: true }, new NodeRefused({ directory }))
       const removed = noted({ removed: true }, new NodeRemoved({ directory, node: config.nodeId }))
       const ended = Effect.raceFirst(Effect.andThen(node.refused, refused), Effect.andThen(node.removed, removed))
@@ -161,7 +163,11 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
       const unwanted = yield* Effect.raceAllFirst([
         Effect.as(node.registered, undefined),
         ended,
-        Effect.flatMap(failure, Effect.fail)
+        Effect.flatMap(failure, Effect.fail),
+        Effect.flatMap(
+          metadata.failure,
+          (reason) => new MetadataError({ reason: "stopped", message: `This node cannot start: ${reason}` })
+        )
       ])
       if (unwanted !== undefined) return yield* unwanted
       life.leave = node.leave

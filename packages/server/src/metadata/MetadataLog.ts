@@ -19,12 +19,14 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { type Configuration, type Member, sameMember } from "@chronik-effect/core/raft/Entry.ts"
 import { Raft } from "@chronik-effect/core/raft/Raft.ts"
 import { defaultRaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
-import { Context, Effect, Layer, Queue, Random } from "effect"
+import { Cause, Context, Effect, Layer, Queue, Random, Schedule } from "effect"
 import { Alarm } from "../actor/Alarm.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { type SupervisedOptions, supervise } from "../actor/Supervisor.ts"
 import { Disk, type DiskError } from "../io/Disk.ts"
+import { reasonOf } from "../io/Thrown.ts"
 import { monotonicMicros } from "../io/Turn.ts"
+import { isShortage } from "../storage/settling/SettlerSync.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"
 import {
   type LogNetwork,
@@ -163,11 +165,11 @@ const makeShared = Effect.fnUntraced(function* (options: {
       part: "metadata",
       waits: { queue: "a snapshot of the leader" },
       restart: "never",
-      onDown: (cause) => outlet.broken(String(cause))
+      onDown: (cause) => outlet.broken(reasonOf(Cause.squash(cause)))
     },
     Effect.forever(
       Effect.flatMap(Queue.take(saves), ({ snapshot, saved }) =>
-        Effect.tap(files.save(storedOf(snapshot)), () =>
+        Effect.tap(whenThereIsRoom(files.save(storedOf(snapshot))), () =>
           Effect.sync(() => {
             outlet.keep(storedOf(snapshot))
             saved()
@@ -178,6 +180,17 @@ const makeShared = Effect.fnUntraced(function* (options: {
   )
   return service
 })
+
+/** A full disk is waited out, as it is for entries. */
+const whenThereIsRoom = (save: Effect.Effect<void, DiskError>): Effect.Effect<void, DiskError> =>
+  Effect.catchIf(save, isShortage, (error) =>
+    Effect.andThen(
+      Effect.logWarning(
+        `This node follows the metadata again when it can save the leader's snapshot. ${error.message}`
+      ),
+      Effect.retry(save, { while: isShortage, schedule: Schedule.spaced("1 second") })
+    )
+  )
 
 const serviceOf = (
   shell: RaftShell,

@@ -66,7 +66,7 @@ export const make = (disk: Disk["Service"], directory: string): SnapshotFiles =>
   },
   save: Effect.fn("MetadataSnapshot.save")(function* (snapshot: StoredSnapshot) {
     const name = `${String(snapshot.endOffset).padStart(20, "0")}${SUFFIX}`
-    if (!disk.exists(directory)) {
+    if ((yield* attemptDisk(() => disk.list(directory))).length === 0) {
       yield* attemptDisk(() => disk.makeDirectory(directory))
       // Once its WAL segments are recycled a snapshot is all that is left of the metadata: its folder needs a durable name.
       yield* diskCallback((done) => disk.syncDirectoryLater(disk.join(directory, ".."), done))

@@ -7,6 +7,7 @@ import { MOVE_SCENES } from "./moves.ts"
 import { NODE_SCENES } from "./nodes.ts"
 import { REPLICA_SCENES } from "./replicas.ts"
 import { type Play, playScene } from "./Scene.ts"
+import { SNAPSHOT_SCENES } from "./snapshots.ts"
 import { TRANSACTION_SCENES } from "./transactions.ts"
 
 export const SCENES: ReadonlyArray<Play> = [
@@ -16,7 +17,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...MOVE_SCENES,
   ...GROUP_SCENES,
   ...TRANSACTION_SCENES,
-  ...FAILOVER_SCENES
+  ...FAILOVER_SCENES,
+  ...SNAPSHOT_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {
