@@ -1,7 +1,9 @@
 /**
  * A node on its own, and how any node is started by callers outside of Effect. What both kinds are made of is in `Layers.ts`.
  */
+
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { decideElectionsAfterRestart } from "@chronik-effect/core/metadata/Decide.ts"
 import { incarnationOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import { Cause, Context, Data, Effect, Exit, Layer, Random, Scope } from "effect"
@@ -33,7 +35,9 @@ const Registration = Layer.effectDiscard(
     const identity = yield* NodeIdentity
     const metadata = yield* MetadataStore
     yield* Partitions.Partitions
-    const registered = yield* metadata.propose({
+    // However long the machine or its disk stand still: nobody is there who would try again.
+    const propose = (command: Command) => metadata.propose(command, Number.POSITIVE_INFINITY)
+    const registered = yield* propose({
       _tag: "RegisterNode",
       nodeId: config.nodeId,
       incarnation: incarnationOf(identity.incarnation, new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))),
@@ -44,9 +48,7 @@ const Registration = Layer.effectDiscard(
     if (registered._tag === "Rejected") return yield* new RegistrationRefused({ reason: registered.message })
     if (config.durability === "unsafe-no-fsync" && !(yield* Wal).recovered.cleanStop) {
       // What was acknowledged may be gone: with a new epoch clients find out that the log was cut.
-      yield* Effect.forEach(decideElectionsAfterRestart(metadata.image(), config.nodeId), (elections) =>
-        metadata.propose(elections)
-      )
+      yield* Effect.forEach(decideElectionsAfterRestart(metadata.image(), config.nodeId), propose)
     }
     yield* beginSettling
   })
