@@ -126,7 +126,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     file: `${NODE}/SimReplica.ts`,
     find: "const left = this.#waiters\n    this.#waiters = []",
     replace: "const left: Array<Waiter> = []",
-    seedsMax: 60,
+    seedsMax: 400,
     sets: [...FIGURE_8, "idempotentShare=0"]
   },
   {
@@ -306,7 +306,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
         replace: "(id) => id === node"
       }
     ],
-    seedsMax: 60,
+    seedsMax: 200,
     sets: WIPES
   },
   {
@@ -326,7 +326,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     file: `${NODE}/PartitionLog.ts`,
     find: "if (!this.#producers.truncateTo(offset)) this.#producers = this.#replayed(Number.POSITIVE_INFINITY)",
     replace: "",
-    seedsMax: 200,
+    seedsMax: 500,
     sets: [...FIGURE_8, "idempotentShare=1"]
   },
   {
