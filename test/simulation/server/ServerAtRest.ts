@@ -108,8 +108,8 @@ export const compareLogs = (place: Place, logs: ReadonlyMap<number, Uint8Array>)
 /** What idempotent producers wrote last, as each replica knows it: the next leader takes their next batch by that. */
 export const compareProducers = (place: Place, replicas: ReadonlyMap<number, Partition>): void => {
   // Who is only now being added knows what it has copied so far.
-  const end = Math.max(...[...replicas.values()].map(({ logEndOffset }) => logEndOffset))
-  const whole = [...replicas].filter(([, { logEndOffset }]) => logEndOffset === end)
+  const end = Math.max(...[...replicas.values()].map(({ store }) => store.logEndOffset))
+  const whole = [...replicas].filter(([, { store }]) => store.logEndOffset === end)
   const known = whole.map(([node, { store }]) => {
     const written = [...store.producers.entries()].filter(({ lastSequence }) => lastSequence >= 0)
     const text = written.map(({ producerId, lastSequence }) => `${producerId}: ${lastSequence}`).sort()

@@ -129,6 +129,10 @@ class Run {
       const end = Math.min(...replicas.map(({ partition }) => partition.highWatermark))
       const logs = new Map<number, Uint8Array>()
       for (const { node, partition, process } of replicas) {
+        // A replica that a late move adds knows of records that still wait for room in its WAL.
+        this.#until(this.#kernel.nowMs() + READ_MS, () =>
+          partition.store.deleted || partition.store.logEndOffset >= end ? undefined : `node ${node} stores too little`
+        )
         const log = this.#finish(`the log of node ${node}`, logOf(partition, end), process)
         // A move that was asked for late may take a replica away while the logs are read.
         if (!partition.store.deleted) logs.set(node, log)
