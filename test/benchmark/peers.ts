@@ -53,6 +53,8 @@ const KINDS = ["produce", "fetch", "e2e", "start"]
 const WARM_UP_SECONDS = 1
 /** Of the smallest produce, before anything is measured: a JVM compiles for so long. */
 const COMPILING_SECONDS = 20
+/** Not measured: while the others were filled, the machine may have taken its pages back. */
+const FIRST_READ_SECONDS = 4
 const STARTS = 15
 
 function readOptions(): Options {
@@ -117,6 +119,9 @@ async function runRow(
   options: Options
 ): Promise<RowResult> {
   const rounds: Record<string, Array<Figures>> = {}
+  for (const { port } of row.kind === "fetch" && row.connections > 1 ? contestants : []) {
+    await measure(row, { generators, port, seconds: FIRST_READ_SECONDS, warmUpSeconds: 0 })
+  }
   for (let round = 0; round < options.rounds; round++) {
     for (const { name, port, topic, processorMs } of contestants) {
       const { seconds } = options
