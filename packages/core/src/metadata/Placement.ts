@@ -3,7 +3,8 @@
  *
  * Round-robin: partition p's leader is the p-th live broker from the start, its followers are the next ones in the ring, so three
  * partitions on three nodes become [1,2,3], [2,3,1], [3,1,2]. Where racks are set, the ring alternates between racks and a
- * partition takes one broker of each rack before it takes a second of any.
+ * partition takes one broker of each rack before it takes a second of any. With each lap of the ring another of the followers comes first:
+ * that one leads when the leader dies, and no single neighbour inherits all.
  *
  * Fenced brokers get replicas, too, when there are not enough others: a node that is away for a minute keeps nobody from making a
  * topic. Such a replica is counted from the first, and has an empty log when its node comes back, like any that has heard nothing yet.
@@ -36,13 +37,20 @@ export const place = (
   const live = ring.filter(isLive)
   assert(live.length > 0, "placement needs a live broker, which leads")
   return Array.from({ length: count }, (_, p) => {
-    const chosen = replicasFrom(ring, live[(start + p) % live.length]!, replicationFactor)
+    const lap = Math.floor((start + p) / live.length)
+    const chosen = inTurn(replicasFrom(ring, live[(start + p) % live.length]!, replicationFactor), lap)
     const isr = chosen.filter(isLive).map(({ nodeId }) => nodeId)
     return { replicas: chosen.map(({ nodeId }) => nodeId), isr, leader: isr[0]! }
   })
 }
 
 const isLive = ({ fenced }: PlacedBroker): boolean => fenced !== true
+
+/** Fenced ones stay behind the live majority. */
+const inTurn = (replicas: ReadonlyArray<PlacedBroker>, lap: number): ReadonlyArray<PlacedBroker> =>
+  replicas.every(isLive)
+    ? replicas.map((replica, i) => (i === 0 ? replica : replicas[1 + ((i - 1 + lap) % (replicas.length - 1))]!))
+    : replicas
 
 /**
  * The broker that best takes the place of a lost replica beside those that stay: of a rack that they lack, if there is one.

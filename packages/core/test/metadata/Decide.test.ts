@@ -63,6 +63,13 @@ describe("placement", () => {
     ])
   })
 
+  it("has its followers take turns as the first, so that they share what a dead node has led", () => {
+    const topics = Array.from({ length: 12 }, (_, start) => place(brokers(1, 2, 3), 1, 3, start))
+    for (const partitions of [place(brokers(1, 2, 3), 12, 3, 0), topics.flat()]) {
+      expect(partitions.filter(({ leader }) => leader === 1).map(({ replicas }) => replicas[1])).toEqual([2, 3, 2, 3])
+    }
+  })
+
   it("uses one broker of each rack before a second of any", () => {
     const racked = [1, 2, 3, 4, 5, 6].map((nodeId) => ({ nodeId, rack: nodeId <= 3 ? "a" : nodeId <= 5 ? "b" : "c" }))
     for (const { replicas } of place(racked, 12, 3, 0)) {
