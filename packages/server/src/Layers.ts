@@ -218,7 +218,11 @@ export const beginSettling = Effect.gen(function* () {
   const metadata = yield* MetadataStore
   const stores = yield* PartitionStores.PartitionStores
   const settler = yield* Settler.Settler
-  stores.sweep((topicId) => metadata.image().topicById(topicId) !== undefined)
+  const image = metadata.image()
+  stores.sweep(
+    (topicId) => image.topicById(topicId) !== undefined,
+    (topicId, partition) => image.topicById(topicId)?.partitions[partition]?.stream
+  )
   settler.begin()
 })
 

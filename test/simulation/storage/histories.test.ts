@@ -110,8 +110,8 @@ class Replica {
     saveGivenProducers(this.store)
   }
 
-  crashed(loss: Loss = "lost") {
-    const left = this.disk.crash(loss, 1)
+  crashed(loss: Loss = "lost", seed = 1) {
+    const left = this.disk.crash(loss, seed)
     this.process.abandon()
     return Replica.on(left)
   }
@@ -139,6 +139,24 @@ describe("a replica that leaves the node", () => {
     next.layers.stores.sweep(() => true)
     await next.turns()
     expect((await next.crashed("killed")).store).toMatchObject({ hostedAt: 2, logEndOffset: 0 })
+  })
+
+  it("leaves no files behind after a crash that took their new name, and not the note of it", async () => {
+    const replica = await Replica.on()
+    await replica.settled(record("a"))
+    const { directory } = replica.store.segments
+    replica.layers.stores.drop(replica.store, 2)
+    replica.layers.stores.noteDropped(1, 2)
+    await replica.put()
+    const left = replica.disk.crash("lost", 1)
+    replica.process.abandon()
+    const { stores } = await new StorageProcess(left).start()
+    expect(left.service.exists(directory)).toBe(true)
+    stores.sweep(
+      () => true,
+      () => 1
+    )
+    expect(left.service.exists(directory)).toBe(false)
   })
 
   it("loses no file of its next log to a removal that waited for the former one", async () => {
@@ -182,6 +200,19 @@ describe("what a leader gives of producers to a log that begins anew", () => {
     unsynced.close()
     replica.beginAnew(9, 6)
     expect((await replica.crashed()).producers).toEqual([8])
+  })
+
+  it("outlives a kill in one snapshot and a power cut in the next", async () => {
+    for (let seed = 1; seed <= 40; seed++) {
+      const replica = await Replica.on()
+      replica.beginAnew(5, 8)
+      await replica.put(record("a", by(7)))
+      await replica.process.run("a snapshot", writeSnapshot(replica.store))
+      const next = await replica.crashed("killed")
+      await next.put(record("b", by(6)))
+      await next.process.run("a snapshot", writeSnapshot(next.store))
+      expect((await next.crashed("some", seed)).producers).toEqual([6, 7, 8])
+    }
   })
 
   it("is not taken for that of the old log, which a crash has brought back", async () => {

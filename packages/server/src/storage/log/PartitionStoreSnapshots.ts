@@ -173,6 +173,7 @@ class SnapshotWrite {
 export const writeSnapshot = Effect.fnUntraced(function* (
   store: PartitionStore
 ): Effect.fn.Return<DiskFile, DiskError | WalFailed> {
+  if (!store.segments.snapshotRecovered) yield* syncNewerLater(store.segments)
   while (true) {
     // Were it durable before a cut is, a start would find the old batches in the log and the new ones here.
     const { rewinds } = store.producers
@@ -190,7 +191,7 @@ const writeTables = Effect.fnUntraced(function* (store: PartitionStore, write: S
   for (let piece = write.next(); piece !== undefined; piece = write.next()) {
     const { bytes, at } = piece
     if (bytes.length < PIECE_BYTES) yield* attemptDisk(() => write.file.write(bytes, 0, bytes.length, at))
-    else yield* writeLater(write.file, bytes, at)
+    else yield* later((done) => write.file.writeLater(bytes, 0, bytes.length, at, done))
   }
   return yield* attemptDisk(() => {
     if (store.producers.rewinds !== store.durableRewinds) return false
@@ -199,11 +200,9 @@ const writeTables = Effect.fnUntraced(function* (store: PartitionStore, write: S
   })
 })
 
-const writeLater = (file: DiskFile, bytes: Uint8Array, at: number): Effect.Effect<void, DiskError> =>
+const later = (begin: (done: (error: DiskError | undefined) => void) => void): Effect.Effect<void, DiskError> =>
   Effect.callback((resume) => {
-    file.writeLater(bytes, 0, bytes.length, at, (error) =>
-      resume(error === undefined ? Effect.void : Effect.fail(error))
-    )
+    begin((error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
   })
 
 const attemptDisk = <A>(run: () => A): Effect.Effect<A, DiskError> =>
@@ -237,19 +236,36 @@ const endOffsetOf = (disk: Disk["Service"], segments: Segments, name: string): n
   return readSnapshot(disk, path).endOffset
 }
 
+/** undefined: there are not two, so none is written over. */
+const openNewer = (segments: Segments): DiskFile | undefined => {
+  const { disk } = segments.context
+  if (segments.isAbandoned || !NAMES.every((name) => disk.exists(disk.join(segments.directory, name)))) return undefined
+  const newer = olderName(segments) === NAMES[0] ? NAMES[1] : NAMES[0]
+  return disk.open(disk.join(segments.directory, newer), "write")
+}
+
 /** Before the older one is written over out of turn: the newer one, or its name, may still be on its way to the disk. */
 const syncNewer = (segments: Segments): void => {
-  const { disk } = segments.context
-  if (!NAMES.every((name) => disk.exists(disk.join(segments.directory, name)))) return
-  const newer = olderName(segments) === NAMES[0] ? NAMES[1] : NAMES[0]
-  const file = disk.open(disk.join(segments.directory, newer), "write")
+  const file = openNewer(segments)
+  if (file === undefined) return
   try {
     file.datasyncNow()
   } finally {
     file.close()
   }
-  disk.syncDirectory(segments.directory)
+  segments.context.disk.syncDirectory(segments.directory)
+  segments.snapshotRecovered = true
 }
+
+/** The same in the thread pool. */
+const syncNewerLater = Effect.fnUntraced(function* (segments: Segments) {
+  const file = yield* attemptDisk(() => openNewer(segments))
+  if (file !== undefined) {
+    yield* later((done) => file.datasync(done)).pipe(Effect.ensuring(Effect.sync(() => file.close())))
+    yield* later((done) => segments.context.disk.syncDirectoryLater(segments.directory, done))
+  }
+  segments.snapshotRecovered = true
+})
 
 /** Over the older one, on the caller's thread: the other still has everything should this write be torn. Answers its path. */
 const writeNow = (store: PartitionStore, fromOffset?: number): string => {
@@ -282,6 +298,7 @@ export const saveGivenProducers = (store: PartitionStore): void => {
 export const saveProducers = (store: PartitionStore, fromOffset?: number): void => {
   const { segments } = store
   const { disk, directory } = segments.context
+  if (!segments.snapshotRecovered) syncNewer(segments)
   if (!segments.directoryExists) {
     disk.makeDirectory(segments.directory)
     disk.syncDirectory(directory)

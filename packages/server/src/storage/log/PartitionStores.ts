@@ -29,6 +29,7 @@ import {
   dropOfDirectory,
   droppedDirectoryName,
   partitionDirectoryName,
+  partitionOfDirectory,
   topicIdOfDirectory
 } from "./DirectoryName.ts"
 import { collectLogs, RecoveredStream, recoverStore } from "./LogRecovery.ts"
@@ -81,8 +82,11 @@ export class PartitionStores extends Context.Service<
     readonly forget: (stream: number) => void
     readonly find: (stream: number) => PartitionStore | undefined
     readonly all: () => Iterable<PartitionStore>
-    /** Removes directories of topics that `isKnown` denies. Once, after all partitions are open. Answers how many. */
-    readonly sweep: (isKnown: (topicId: string) => boolean) => number
+    /**
+     * Removes directories of topics that `isKnown` denies, and of streams that have left the node. Once, after all partitions are
+     * open. Answers how many.
+     */
+    readonly sweep: (isKnown: (topicId: string) => boolean, streamOf?: StreamOf) => number
     readonly context: StoreContext
     /** For the settler: who has frames in that WAL segment, and that it is done with it. */
     readonly touchedIn: (segment: number) => ReadonlySet<PartitionStore>
@@ -165,7 +169,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     forget: (stream) => void recovering.streams.delete(stream),
     find: (stream) => stores.get(stream),
     all: () => stores.values(),
-    sweep: (isKnown) => sweepOrphans(context, recovering, isKnown),
+    sweep: (isKnown, streamOf) => sweepOrphans(context, recovering, isKnown, streamOf),
     context,
     touchedIn: (segment) => touchedSegments.get(segment) ?? EMPTY,
     forgetSegment: (segment) => void touchedSegments.delete(segment),
@@ -388,13 +392,24 @@ const removeDirectory = (
   removals.later(doomed, delayMs)
 }
 
-const sweepOrphans = (context: StoreContext, recovering: Recovering, isKnown: (topicId: string) => boolean): number => {
+type StreamOf = (topicId: string, partition: number) => number | undefined
+
+const sweepOrphans = (
+  context: StoreContext,
+  recovering: Recovering,
+  isKnown: (topicId: string) => boolean,
+  streamOf?: StreamOf
+): number => {
+  // A power cut may keep the note that a log was dropped, and take back the new name of its directory.
+  const hasLeft = (name: string, topicId: string): boolean =>
+    recovering.streams.get(streamOf?.(topicId, partitionOfDirectory(name)) ?? -1)?.dropped === true &&
+    context.disk.exists(context.disk.join(context.directory, name))
   let removed = 0
   for (const name of recovering.directories) {
     const isOurs = name.endsWith(DELETED_SUFFIX)
     const topicId = topicIdOfDirectory(name)
     // A name that we did not make is left alone.
-    if (!isOurs && (topicId === undefined || isKnown(topicId))) continue
+    if (!isOurs && (topicId === undefined || (isKnown(topicId) && !hasLeft(name, topicId)))) continue
     if (isOurs) context.removals.later(context.disk.join(context.directory, name), 0)
     else removeDirectory(context, name, 0)
     removed++

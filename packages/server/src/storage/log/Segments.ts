@@ -32,6 +32,8 @@ export class Segments {
   namesUnsynced = false
   /** The directory was synced since the start: what a killed process had put there may have had no durable name. */
   namesRecovered = false
+  /** The newer snapshot of producers was synced since the start: a killed process may have left it in the page cache. */
+  snapshotRecovered = false
   /** Swaps of the cleaner that have taken place in memory and not in all names; oldest first. */
   readonly unfinished: Array<Swap> = []
   /** Why the cleaner must leave this partition alone until the next start. */
