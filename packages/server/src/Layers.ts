@@ -219,10 +219,13 @@ export const beginSettling = Effect.gen(function* () {
   const stores = yield* PartitionStores.PartitionStores
   const settler = yield* Settler.Settler
   const image = metadata.image()
-  stores.sweep(
-    (topicId) => image.topicById(topicId) !== undefined,
-    (topicId, partition) => image.topicById(topicId)?.partitions[partition]?.stream
-  )
+  const { nodeId } = yield* NodeConfig
+  for (const { name, topicId, partitions } of image.topics()) {
+    for (const { partition, stream, replicas } of partitions) {
+      if (!replicas.includes(nodeId)) stores.dropRemains({ topic: name, topicId, partition, stream }, image.offset)
+    }
+  }
+  stores.sweep((topicId) => image.topicById(topicId) !== undefined)
   settler.begin()
 })
 

@@ -141,23 +141,28 @@ describe("a replica that leaves the node", () => {
     expect((await next.crashed("killed")).store).toMatchObject({ hostedAt: 2, logEndOffset: 0 })
   })
 
-  it("leaves no files behind after a crash that took their new name, and not the note of it", async () => {
-    const replica = await Replica.on()
-    await replica.settled(record("a"))
-    const { directory } = replica.store.segments
-    replica.layers.stores.drop(replica.store, 2)
-    replica.layers.stores.noteDropped(1, 2)
-    await replica.put()
-    const left = replica.disk.crash("lost", 1)
-    replica.process.abandon()
-    const { stores } = await new StorageProcess(left).start()
-    expect(left.service.exists(directory)).toBe(true)
-    stores.sweep(
-      () => true,
-      () => 1
-    )
-    expect(left.service.exists(directory)).toBe(false)
-  })
+  it.each([true, false])(
+    "leaves nothing to its next log after a crash that took the end of its files (noted: %s)",
+    async (noted) => {
+      const replica = await Replica.on()
+      await replica.settled(record("old"), record("older"))
+      const { store } = replica
+      replica.layers.stores.drop(store, 2)
+      if (noted) replica.layers.stores.noteDropped(1, 2)
+      await replica.put()
+      const disk = replica.disk.crash("lost", 1)
+      replica.process.abandon()
+      const process = new StorageProcess(disk)
+      const next = new Replica(disk, process, await process.start())
+      expect(disk.service.exists(store.segments.directory)).toBe(true)
+      next.layers.stores.dropRemains(store.identity, 2)
+      next.layers.stores.sweep(() => true)
+      expect(disk.service.exists(store.segments.directory)).toBe(false)
+      next.store.noteHosted(3)
+      await next.put()
+      expect(await (await next.crashed()).names()).toEqual([])
+    }
+  )
 
   it("loses no file of its next log to a removal that waited for the former one", async () => {
     const replica = await Replica.on()
@@ -222,6 +227,16 @@ describe("what a leader gives of producers to a log that begins anew", () => {
     const next = await replica.crashed("killed")
     expect([await next.names(), next.producers]).toEqual([["a"], [7]])
   })
+})
+
+it("a replica that restarts while it is being added keeps what it had, also over the next crash", async () => {
+  const replica = await Replica.on()
+  await replica.settled(record("a"))
+  await replica.put(record("b"))
+  const next = await replica.crashed()
+  next.store.noteHosted(5)
+  await next.put(record("c"))
+  expect(await (await next.crashed()).names()).toEqual(["a", "b", "c"])
 })
 
 describe("aborted transactions", () => {

@@ -23,9 +23,6 @@ export const deletedDirectoryName = (name: string): string =>
 /** The topic id that a directory name ends in; undefined when it is none of ours. */
 export const topicIdOfDirectory = (name: string): string | undefined => /^.+-\d+\.([\w-]{22})$/.exec(name)?.[1]
 
-/** Of a name that has a topic id. */
-export const partitionOfDirectory = (name: string): number => Number(/-(\d+)\.[\w-]{22}$/.exec(name)?.[1])
-
 /** Of a replica that has left the node by the metadata entry that ends at `at`. The name says so before the write-ahead log does. */
 export const droppedDirectoryName = (stream: number, at: number): string => `${stream}.${at}.dropped${DELETED_SUFFIX}`
 

@@ -388,8 +388,14 @@ export class PartitionStore {
     return true
   }
 
-  /** The log begins here, empty, by the metadata entry that ends at `offset`. False: no room, wait and try again. */
+  /**
+   * The log begins here, empty, by the metadata entry that ends at `offset`. False: no room, wait and try again.
+   *
+   * **Gotchas** a start forgets all that lies before this note. So a log that has begun earlier gets none: that of a replica which
+   * restarts while it is being added, and may be counted by now.
+   */
   noteHosted(offset: number): boolean {
+    if (this.#logEndOffset > 0 || this.epochs.size > 0) return true
     if (!this.#offsetFrame(FrameKind.Hosted, offset)) return false
     this.hostedAt = offset
     return true

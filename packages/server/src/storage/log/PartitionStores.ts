@@ -29,7 +29,6 @@ import {
   dropOfDirectory,
   droppedDirectoryName,
   partitionDirectoryName,
-  partitionOfDirectory,
   topicIdOfDirectory
 } from "./DirectoryName.ts"
 import { collectLogs, RecoveredStream, recoverStore } from "./LogRecovery.ts"
@@ -83,10 +82,12 @@ export class PartitionStores extends Context.Service<
     readonly find: (stream: number) => PartitionStore | undefined
     readonly all: () => Iterable<PartitionStore>
     /**
-     * Removes directories of topics that `isKnown` denies, and of streams that have left the node. Once, after all partitions are
-     * open. Answers how many.
+     * Before `sweep`: by the metadata up to `at` this node has no replica of a partition. A crash may have kept that, and lost the
+     * note of it or the new name of the directory: what is left would become part of the next log here.
      */
-    readonly sweep: (isKnown: (topicId: string) => boolean, streamOf?: StreamOf) => number
+    readonly dropRemains: (partition: Omit<PartitionIdentity, "settings">, at: number) => void
+    /** Removes directories of topics that `isKnown` denies. Once, after all partitions are open. Answers how many. */
+    readonly sweep: (isKnown: (topicId: string) => boolean) => number
     readonly context: StoreContext
     /** For the settler: who has frames in that WAL segment, and that it is done with it. */
     readonly touchedIn: (segment: number) => ReadonlySet<PartitionStore>
@@ -169,7 +170,10 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     forget: (stream) => void recovering.streams.delete(stream),
     find: (stream) => stores.get(stream),
     all: () => stores.values(),
-    sweep: (isKnown, streamOf) => sweepOrphans(context, recovering, isKnown, streamOf),
+    dropRemains: (partition, at) => {
+      if (!stores.has(partition.stream)) dropRemains(context, recovering, partition, at)
+    },
+    sweep: (isKnown) => sweepOrphans(context, recovering, isKnown),
     context,
     touchedIn: (segment) => touchedSegments.get(segment) ?? EMPTY,
     forgetSegment: (segment) => void touchedSegments.delete(segment),
@@ -370,6 +374,21 @@ const dropStore = (
   deleteStore(context, stores, recovering, store, droppedDirectoryName(store.stream, at))
 }
 
+const dropRemains = (
+  context: StoreContext,
+  { streams, directories }: Recovering,
+  { topic, partition, topicId, stream }: Omit<PartitionIdentity, "settings">,
+  at: number
+): void => {
+  const name = partitionDirectoryName(topic, partition, topicId)
+  const known = streams.get(stream)
+  if (!directories.has(name) && (known === undefined || known.dropped)) return
+  // Without room for the note the next start tries again.
+  if ((known?.hostedAt ?? 0) > at || !noteDropped(context, stream, at)) return
+  streams.set(stream, droppedStream(known?.promised ?? 0, at))
+  if (directories.delete(name)) removeDirectory(context, name, 0, droppedDirectoryName(stream, at))
+}
+
 const noteDropped = (context: StoreContext, stream: number, at: number): boolean => {
   const { wal } = context
   const address = wal.reserve(FrameKind.Hosted, stream, DROPPED_FRAME_BYTES, 0)
@@ -392,24 +411,13 @@ const removeDirectory = (
   removals.later(doomed, delayMs)
 }
 
-type StreamOf = (topicId: string, partition: number) => number | undefined
-
-const sweepOrphans = (
-  context: StoreContext,
-  recovering: Recovering,
-  isKnown: (topicId: string) => boolean,
-  streamOf?: StreamOf
-): number => {
-  // A power cut may keep the note that a log was dropped, and take back the new name of its directory.
-  const hasLeft = (name: string, topicId: string): boolean =>
-    recovering.streams.get(streamOf?.(topicId, partitionOfDirectory(name)) ?? -1)?.dropped === true &&
-    context.disk.exists(context.disk.join(context.directory, name))
+const sweepOrphans = (context: StoreContext, recovering: Recovering, isKnown: (topicId: string) => boolean): number => {
   let removed = 0
   for (const name of recovering.directories) {
     const isOurs = name.endsWith(DELETED_SUFFIX)
     const topicId = topicIdOfDirectory(name)
     // A name that we did not make is left alone.
-    if (!isOurs && (topicId === undefined || (isKnown(topicId) && !hasLeft(name, topicId)))) continue
+    if (!isOurs && (topicId === undefined || isKnown(topicId))) continue
     if (isOurs) context.removals.later(context.disk.join(context.directory, name), 0)
     else removeDirectory(context, name, 0)
     removed++
