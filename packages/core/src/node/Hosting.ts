@@ -89,7 +89,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   readonly #dropped = new Set<string>()
   #events: Array<readonly [Replica<D>, ReplicaEvent, epoch: number]> = []
   readonly #sendable = new Map<number, Set<HostedReplica<D, S>>>()
-  /** Peers that were sent nothing since `disconnected`: each of their connections tells of its end. */
+  /** Peers that were sent nothing, and said nothing, since `disconnected`: each of their connections tells of its end. */
   readonly #unasked = new Set<number>()
   /** By peer, in the last `pump`. */
   readonly #questions = new Map<number, number>()
@@ -359,6 +359,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   // --- inputs
 
   receive(message: ReplicaMessage<D>): void {
+    this.#unasked.delete(message.from.node)
     const hosted = this.get(message.topicId, message.partition)
     if (hosted !== undefined) {
       this.touched(hosted)

@@ -84,3 +84,26 @@ it("a peer without a connection costs no frame and no timer, and is asked as soo
     expect(asked).toBe((times + 1) * PARTITIONS)
   }
 })
+
+it("an answer that comes between the ends of a peer's connections does not stand for its next process", () => {
+  const asked = new Set<number>()
+  const hosting = leaderOfAll((partition) => asked.add(partition))
+  while (hosting.pump());
+  hosting.disconnected(2)
+  hosting.receive({
+    _tag: "Acknowledgement",
+    topicId: "t".repeat(22),
+    partition: 0,
+    from: { node: 2, directoryId: "d2" },
+    to: { node: 1, directoryId: "d1" },
+    epoch: 0,
+    session: 0,
+    verified: { epoch: 0, offset: 0 },
+    highWatermark: 0,
+    logStartOffset: 0
+  })
+  hosting.disconnected(2)
+  asked.clear()
+  while (hosting.pump());
+  expect(asked.size).toBe(PARTITIONS)
+})
