@@ -177,10 +177,11 @@ class Hosting<Machine, Command, Record, Response> {
       this.#silent.add(number)
       return ErrorCode.NOT_COORDINATOR
     }
-    if (this.#silent.has(number)) this.#close(number, ErrorCode.NOT_COORDINATOR)
     // What the shard before it wrote may still be on its way to a quorum: loaded now, the next one would never hear of it.
     const isWhole = partition === undefined || partition.highWatermark >= partition.logEndOffset
-    if (!isWhole && !this.#held.has(number)) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+    if (!isWhole && (!this.#held.has(number) || this.#silent.has(number))) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+    // Only when the next one begins at once: nobody may ever ask again, and sessions and transactions must still end.
+    if (this.#silent.has(number)) this.#close(number, ErrorCode.NOT_COORDINATOR)
     return this.#shard(image, number) ?? ErrorCode.NOT_COORDINATOR
   }
 

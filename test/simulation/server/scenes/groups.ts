@@ -1,6 +1,7 @@
 /** Groups and their committed offsets, where coordinators come and go. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
+import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { brokerError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import type { Connection } from "@chronik-effect/server/client/kafka/Connection.ts"
@@ -110,9 +111,27 @@ const alone = (scene: Scene): void => {
   scene.must(`it says ${found}, and 1 is committed`, found === 1)
 }
 
+/** The list of groups wakes no coordinator. That it is cut off is said to it: the moment must fall within one write. */
+const unasked = (scene: Scene): void => {
+  const node = begun(scene)
+  const partition = [0, 1].map((at) => scene.partition(node, OFFSETS, at)!).find((one) => one.logEndOffset > 0)!
+  for (const other of scene.othersThan(node)) scene.cluster.disk(other).slowDown(100)
+  scene.start(Effect.flatMap(scene.connection(node), (connection) => commitAt(connection, 2)))
+  scene.until("a write is under way", () => partition.logEndOffset > partition.highWatermark)
+  for (const value of [true, false]) {
+    Object.defineProperty(partition, "isCutOff", { value, configurable: true })
+    const found = scene.finish("the question", Effect.flatMap(scene.connection(node), committedAt))
+    scene.must("it does not answer yet", found === undefined)
+  }
+  scene.until("it is written", () => partition.logEndOffset === partition.highWatermark)
+  const listed = Effect.flatMap(scene.connection(node), (connection) => connection.requestIn(ListGroupsApi, 0, {}))
+  scene.must("the group has a coordinator", scene.finish("the list", listed).groups.length === 1)
+}
+
 export const GROUP_SCENES: ReadonlyArray<Play> = [
   { name: "a coordinator that slept tells no old offsets", nodes: 3, play: sleeper },
   { name: "a coordinator that is cut off tells no old offsets", nodes: 3, play: cutOff },
   { name: "a commit that no other node has is not acknowledged", nodes: 3, play: unheard },
-  { name: "a coordinator that was cut off goes on when the others are back", nodes: 3, play: alone }
+  { name: "a coordinator that was cut off goes on when the others are back", nodes: 3, play: alone },
+  { name: "a coordinator that was cut off during a write goes on without being asked", nodes: 3, play: unasked }
 ]
