@@ -18,6 +18,9 @@ export const incarnationOf = (starts: number, random: Prng): number => {
   return starts * CHANCES + random.below(CHANCES)
 }
 
+/** Where the ids of a process's questions begin: an answer to one of the lives before it fits none of them. */
+export const firstIdOf = (incarnation: number): number => (Math.floor(incarnation / CHANCES) % 2 ** 20) * 2 ** 32
+
 /** Whether two lives claim to be the same start of a directory. Smaller numbers are counts alone, as older versions wrote them. */
 export const isSameStart = (a: number, b: number): boolean =>
   a === b || (a >= CHANCES && Math.floor(a / CHANCES) === Math.floor(b / CHANCES))

@@ -9,6 +9,7 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { type ControllerOptions, defaultControllerOptions } from "@chronik-effect/core/controller/ControllerOptions.ts"
+import { firstIdOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import { KNOWN_COMMANDS } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replicasInForce } from "@chronik-effect/core/metadata/WantedReplicas.ts"
@@ -130,7 +131,13 @@ class Life {
       compacts: (topic) => topicSettings(topic, metadata.brokerConfig()).compacts,
       wantedReplicas: (topic) => replicasInForce(topic, metadata.brokerConfig())
     }
-    const options = { heartbeatMs, sessionMs, disconnectedMs, promiseWaitMs: PROMISE_WAIT_MS, firstId: 0 }
+    const options = {
+      heartbeatMs,
+      sessionMs,
+      disconnectedMs,
+      promiseWaitMs: PROMISE_WAIT_MS,
+      firstId: firstIdOf(host.incarnation)
+    }
     this.desk = new ControlDesk(host, options, controller, random, {
       leads: shared.log.leads,
       leader: shared.log.leader,

@@ -2,10 +2,12 @@
  * The metadata store's way to the other nodes: writes go to whoever leads the log, reads that must see everything committed ask
  * its leader how far that is. The counterpart of `core/node/Forwarding` on a real node; it owns no part of the image.
  */
+
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { acksOf, type MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
+import { firstIdOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Forwarding, type Written } from "@chronik-effect/core/node/Forwarding.ts"
@@ -100,7 +102,7 @@ export const makeShared = (
   const whenApplied = (endOffset: number, wake: () => void) => state.whenReached(endOffset, wake)
   const forwarding = new Forwarding(
     host,
-    { firstId: 0, retryMs: RETRY_MS, answerMs: ANSWER_MS, writesMax: WRITES_MAX },
+    { firstId: firstIdOf(host.incarnation), retryMs: RETRY_MS, answerMs: ANSWER_MS, writesMax: WRITES_MAX },
     {
       leads: log.leads,
       leader: log.leader,
