@@ -10,7 +10,7 @@
  */
 import { decodeConfiguration, encodeConfiguration } from "@chronik-effect/core/raft/ConfigurationCodec.ts"
 import type { Configuration, Snapshot } from "@chronik-effect/core/raft/Entry.ts"
-import { Effect } from "effect"
+import { Effect, Semaphore } from "effect"
 import { attemptDisk, type Disk, type DiskError, diskCallback, readWhole, writeWholeLater } from "../io/Disk.ts"
 
 const MAGIC = 0x32534d43
@@ -44,7 +44,7 @@ export interface SnapshotFiles {
     readonly snapshot: StoredSnapshot | undefined
     readonly damaged: ReadonlyArray<{ readonly path: string; readonly endOffset: number }>
   }
-  /** Durable when it completes. */
+  /** Durable when it completes. One at a time: a leader's may come while the own is written, and each removes unfinished ones. */
   readonly save: (snapshot: StoredSnapshot) => Effect.Effect<void, DiskError>
 }
 
@@ -73,7 +73,7 @@ export const make = (disk: Disk["Service"], directory: string): SnapshotFiles =>
     }
     yield* writeWholeLater(disk, directory, name, encode(disk, snapshot))
     yield* attemptDisk(() => removeOld(disk, directory))
-  })
+  }, Semaphore.makeUnsafe(1).withPermits(1))
 })
 
 const snapshotNames = (names: ReadonlyArray<string>): Array<string> =>
