@@ -112,7 +112,7 @@ export class Reassignment {
       case "Abandon":
       case "Remove": {
         assert(step.node !== image.leader, "a leader is never removed while it leads (rule 17)")
-        // The leader has all that it has committed. It has waited in vain for so long that nobody else can have it on disk alone.
+        // The leader has all that was committed, and each election in the set that is left will ask it.
         if (!tracked.confirmed && !(step._tag === "Abandon" && tracked.lacking)) return undefined
         return {
           replicas: image.replicas.filter((node) => node !== step.node),

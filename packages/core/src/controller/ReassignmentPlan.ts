@@ -15,7 +15,7 @@ export type Step =
   | { readonly _tag: "Count"; readonly learner: ReplicaId }
   /** Needs a confirmation. */
   | { readonly _tag: "Remove"; readonly node: number; readonly target: ReadonlyArray<number> }
-  /** Like `Remove`, of one that will not come back, where too few are left for a quorum: the leader's word that it lacks one is enough. */
+  /** Like `Remove`, where so many will not come back that no confirmation ever can: the leader's word that it lacks a quorum is enough. */
   | { readonly _tag: "Abandon"; readonly node: number; readonly target: ReadonlyArray<number> }
   | { readonly _tag: "Add"; readonly node: number }
   | { readonly _tag: "DropLearners"; readonly nodes: ReadonlyArray<number> }
@@ -37,9 +37,10 @@ export const nextStep = (
   const wanted = partition.target.length > 0 ? partition.target : counted.map(({ node }) => node)
   const keepsQuorum = (after: ReadonlyArray<ReplicaId>) => hasLiveMajority(after, brokers)
   const without = (gone: ReplicaId) => counted.filter((replica) => replica !== gone)
-  if (!keepsQuorum(counted)) {
-    const given = counted.find((one) => one.node !== partition.leader && isGivenUp(one))
-    if (given !== undefined) return { _tag: "Abandon", node: given.node, target: wanted }
+  const givenUp = counted.filter((one) => one.node !== partition.leader && isGivenUp(one))
+  // Not for those who are merely away. This way it ends at a set in which those left are a bare majority: no election is without the leader.
+  if (counted.length - givenUp.length < majorityOf(counted.length)) {
+    return { _tag: "Abandon", node: givenUp[0]!.node, target: wanted }
   }
   if (lost !== undefined) {
     return keepsQuorum(without(lost)) ? { _tag: "Remove", node: lost.node, target: wanted } : NONE

@@ -221,5 +221,14 @@ export const KEPT_MUTATIONS: ReadonlyArray<Mutation> = [
     find: "return candidate.electable && reached.length >= majority",
     replace: "return candidate.electable && reached.length >= majorityOf(promised.length)",
     scenario: "controller/eligible-of-all"
+  }),
+  kept({
+    name: "kept: a lost disk goes unconfirmed while another replica is only away",
+    rule: "rule 17",
+    what: "Lost replicas are removed on the leader's word whenever no majority is alive.",
+    file: "packages/core/src/controller/ReassignmentPlan.ts",
+    find: "if (counted.length - givenUp.length < majorityOf(counted.length)) {",
+    replace: "if (givenUp.length > 0 && !keepsQuorum(counted)) {",
+    scenario: "controller/lost-while-away"
   })
 ]
