@@ -191,7 +191,8 @@ const told = (): { readonly reports: number; readonly bytes: number } => {
   return { reports: reports.length, bytes: pack(reports).length }
 }
 let [reports, bytes, heartbeats] = [0, 0, 0]
-for (hosting.reportAll(); hosting.news; heartbeats++) {
+const led = [...hosting.hosted.values()].filter(({ leads }) => leads !== undefined).length
+for (hosting.reportAll(); reports < led; heartbeats++) {
   const one = told()
   reports += one.reports
   bytes += one.bytes

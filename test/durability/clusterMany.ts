@@ -18,7 +18,8 @@ import { NODES, Nodes } from "./cluster/Nodes.ts"
 const IDLE_MS = 10_000
 const WHOLE_MS_MAX = 120_000
 const LED_MS_MAX = 60_000
-const LOOK_MS = 10
+const LOOK_MS = 20
+const TOPICS_A_LOOK = 5
 /** New leaders commit their markers and report after they are named. */
 const AFTERMATH_MS = 2_000
 /** Of `/proc`: a hundredth of a second. */
@@ -48,11 +49,14 @@ const turnsOf = async (node: BrokerProcess, untilMs: number): Promise<ReadonlyAr
   throw new Error(`A node that was to survive has ended:\n${node.output}`)
 }
 
-/** Asks for one topic at a time: an answer about all of them would be the longest turn itself. */
+/** Asks for a few topics at a time: an answer about all of them would be the longest turn itself. */
 const ledElsewhere = Effect.fnUntraced(function* (client: KafkaClient, topics: number, dead: number) {
   for (let i = 0; i < topics; ) {
-    const { partitions } = (yield* client.metadata([`many-${i}`])).topics[0]!
-    if (partitions.length > 0 && partitions.every(({ leaderId }) => leaderId > 0 && leaderId !== dead)) i++
+    const names = Array.from({ length: Math.min(TOPICS_A_LOOK, topics - i) }, (_, k) => `many-${i + k}`)
+    const areLed = (yield* client.metadata(names)).topics.every(
+      ({ partitions }) => partitions.length > 0 && partitions.every(({ leaderId }) => leaderId > 0 && leaderId !== dead)
+    )
+    if (areLed) i += names.length
     else yield* Effect.sleep(LOOK_MS)
   }
 }, Effect.timeout(LED_MS_MAX))

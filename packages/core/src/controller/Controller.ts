@@ -174,6 +174,7 @@ export class Controller {
       this.#balance.forget(tracked)
       this.#lostInSync.delete(tracked)
       this.#work.dirty.delete(tracked)
+      this.#work.urgent.delete(tracked)
     }
   }
 
@@ -183,9 +184,10 @@ export class Controller {
 
   #brokersChanged(nowMs: number): void {
     const moved = this.#liveness.follow(nowMs)
-    if (moved.size === 0) return
-    for (const tracked of this.#work.partitions.all()) {
-      if (tracked.image.replicas.some((node) => moved.has(node))) this.#work.dirty.add(tracked)
+    const { partitions, dirty, urgent } = this.#work
+    for (const node of moved) {
+      for (const tracked of partitions.ledBy(node)) urgent.add(tracked)
+      partitions.forEachOn(node, (tracked) => dirty.add(tracked))
     }
   }
 
@@ -344,16 +346,24 @@ export class Controller {
    */
   ready(): ControllerReady | undefined {
     if (!this.#active) return undefined
-    const { dirty, options } = this.#work
-    let room = options.opsMax
-    for (const tracked of dirty) {
-      if (room-- === 0) break
-      // A set visits what is added while it is walked: a slot that frees in here is taken in the same turn.
-      dirty.delete(tracked)
+    const { dirty, urgent, options } = this.#work
+    this.#reviewSome(dirty, this.#reviewSome(urgent, options.opsMax))
+    if (urgent.size === 0) this.#elections.endTurn()
+    return this.#work.take() ?? (dirty.size + urgent.size > 0 ? NOTHING_YET : undefined)
+  }
+
+  /** Answers the room that is left. */
+  #reviewSome(waiting: ReadonlySet<Tracked>, room: number): number {
+    let left = room
+    // A set visits what is added while it is walked: a slot that frees in here is taken in the same turn.
+    for (const tracked of waiting) {
+      if (left === 0) break
+      left--
+      this.#work.urgent.delete(tracked)
+      this.#work.dirty.delete(tracked)
       this.#review(tracked)
     }
-    if (dirty.size === 0) this.#elections.endTurn()
-    return this.#work.take() ?? (dirty.size > 0 ? NOTHING_YET : undefined)
+    return left
   }
 
   #review(tracked: Tracked): void {

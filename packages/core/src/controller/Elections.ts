@@ -231,7 +231,7 @@ export class Elections {
     for (const tracked of this.#queued) {
       if (room-- <= 0) return
       this.#queued.delete(tracked)
-      this.#work.dirty.add(tracked)
+      this.#work.urgent.add(tracked)
     }
   }
 
@@ -248,7 +248,7 @@ export class Elections {
       election.positions.set(nodeId, answer.answer.position)
     } else if (answer.answer._tag === "Refused") this.#refusedBy(tracked, election, answer.answer.promised)
     else return
-    this.#work.dirty.add(tracked)
+    this.#work.urgent.add(tracked)
   }
 
   /** An answer counts for the epoch asked, from a counted replica, on the disk that was counted (rules 1 and 18). */
@@ -409,7 +409,7 @@ export class Elections {
   }
 
   #settle(round: Round): void {
-    for (const tracked of round.members) if (tracked.election?.round === round) this.#work.dirty.add(tracked)
+    for (const tracked of round.members) if (tracked.election?.round === round) this.#work.urgent.add(tracked)
   }
 
   /** Who has not answered is asked again, in a round that waits longer. */

@@ -53,8 +53,7 @@ export class Evacuation {
     this.#leaving = leaving
     this.#dueMs = leaving.size === 0 ? Number.POSITIVE_INFINITY : Math.min(this.#dueMs, nowMs)
     if (!isNews) return
-    for (const tracked of partitions.all())
-      if (tracked.image.replicas.some((node) => leaving.has(node))) dirty.add(tracked)
+    for (const node of leaving) partitions.forEachOn(node, (tracked) => dirty.add(tracked))
   }
 
   #followAbsences(): void {

@@ -36,6 +36,8 @@ export class Work {
   readonly partitions = new PartitionTable()
   /** Partitions whose next step is to be decided. */
   readonly dirty = new Set<Tracked>()
+  /** The same, of those whose clients wait for an election: they go before the thousands that a fence merely touches. */
+  readonly urgent = new Set<Tracked>()
   image: MetadataImage = emptyImage("")
   nowMs = 0
   #lastTicket = 0
@@ -120,6 +122,7 @@ export class Work {
   clear(): void {
     this.partitions.clear()
     this.dirty.clear()
+    this.urgent.clear()
     this.#purposes.clear()
     for (const kind of KINDS) this.#changes[kind] = []
     this.#commands = []

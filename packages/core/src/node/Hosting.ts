@@ -27,7 +27,7 @@ import { Flights } from "./Flights.ts"
 import { HostedReplica, type ReplicaShell } from "./HostedReplica.ts"
 import type { NodeHost } from "./NodeHost.ts"
 import { ReplicaTimers } from "./ReplicaTimers.ts"
-import { reportsOf, Telling } from "./Reports.ts"
+import { hasReports, reportsOf, Telling } from "./Reports.ts"
 
 export type PromiseReply = (
   answer:
@@ -293,8 +293,10 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
         return this.#telling.news(hosted)
       case "InSync":
       case "CaughtUp":
-      case "PromiseAhead":
         return this.#telling.news(hosted)
+      // Whoever asked for the promise knows of it: it is news only where he has died.
+      case "PromiseAhead":
+        return this.#telling.routine(hosted)
       case "Quorum":
         if (event.lacking) this.#host.cover("quorum lacking")
         return this.#report(hosted, event.epoch, { _tag: "Quorum", lacking: event.lacking })
@@ -459,7 +461,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   /** The controller knows nothing: it is another one, or what it was told may be lost. */
   reportAll(): void {
-    this.#telling.everything()
+    this.#telling.everything(hasReports)
   }
 
   /** Who did not answer is asked ever more seldom, and is missing from every quorum until he is: not so a node that is back. */

@@ -12,6 +12,10 @@ import type { HostedReplica } from "./HostedReplica.ts"
 const sameMembers = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): boolean =>
   a.length === b.length && a.every((node) => b.includes(node))
 
+/** False for a follower at rest: `reportsOf` has nothing of it. */
+export const hasReports = <D>({ replica, reports }: HostedReplica<D>): boolean =>
+  reports.size > 0 || replica.role === "leader" || replica.ahead > replica.epoch
+
 export const reportsOf = <D>(
   hosted: Iterable<HostedReplica<D>>,
   metadata: MetadataImage
@@ -68,9 +72,9 @@ export class Telling<H> {
     this.#untold.delete(replica)
   }
 
-  /** Somebody else asks, who knows nothing. */
-  everything(): void {
-    for (const replica of this.#all()) this.#untold.add(replica)
+  /** Somebody else asks, who knows nothing. He is told a heartbeat at a time: he has a fail-over to see to first. */
+  everything(speaks: (replica: H) => boolean): void {
+    for (const replica of this.#all()) if (speaks(replica)) this.#routine.add(replica)
   }
 
   next(): ReadonlySet<H> {

@@ -10,7 +10,7 @@ class Cluster {
   image: MetadataImage = emptyImage("c")
   readonly controller: Controller
 
-  constructor(count: number, size: number, electionsMax = count) {
+  constructor(count: number, size: number, electionsMax = count, leaderOf = (_topic: number) => 1) {
     this.controller = new Controller({ ...defaultControllerOptions, opsMax: 4_000, electionsMax }, new Prng(1))
     for (const nodeId of [1, 2, 3]) {
       this.#apply({
@@ -22,8 +22,9 @@ class Cluster {
         rack: null
       })
     }
-    const partitions = Array.from({ length: size }, () => ({ replicas: [1, 2, 3], isr: [1, 2, 3], leader: 1 }))
     for (let made = 0; made < count; made += size) {
+      const leader = leaderOf(made / size)
+      const partitions = Array.from({ length: size }, () => ({ replicas: [1, 2, 3], isr: [1, 2, 3], leader }))
       const name = `t${made}`
       this.#apply({ _tag: "CreateTopic", name, topicId: name, internal: false, partitions, configs: [] })
     }
@@ -59,15 +60,16 @@ class Cluster {
     return slices
   }
 
-  /** Node 1 dies. Answers what was asked and decided on the way. */
-  failOver() {
+  /** Node 1 dies. */
+  fence(): void {
     this.now = 500
     for (const nodeId of [2, 3]) this.heartbeat(nodeId)
     this.now = 600
     this.controller.tick(this.now)
     for (const slice of this.slices()) this.commit(slice)
-    const asked = this.slices()
-    const deadlineMs = this.controller.nextDeadline()
+  }
+
+  answer(asked: ReadonlyArray<ControllerReady>): void {
     for (const { nodeId, partitions } of asked.flatMap(({ promises }) => promises)) {
       this.controller.promiseAnswered(
         this.now,
@@ -79,6 +81,14 @@ class Cluster {
         }))
       )
     }
+  }
+
+  /** Answers what was asked and decided on the way. */
+  failOver() {
+    this.fence()
+    const asked = this.slices()
+    const deadlineMs = this.controller.nextDeadline()
+    this.answer(asked)
     const decided = this.slices()
     for (const slice of decided) this.commit(slice)
     return { asked, decided, deadlineMs }
@@ -131,6 +141,16 @@ describe("the work of a fail-over", () => {
     expect([topicsOf(asked), topicsOf([...asked, ...decided])]).toEqual([10, 20])
     cluster.controller.tick(cluster.controller.nextDeadline())
     expect(topicsOf([...asked, ...decided, ...cluster.slices()])).toBe(25)
+  })
+
+  it("comes before the look at partitions that have only lost a follower", () => {
+    const cluster = new Cluster(20_000, 100, 600, (topic) => (topic === 199 ? 1 : 2))
+    cluster.fence()
+    const asked = cluster.controller.ready()!
+    expect(asked.promises.map(({ partitions }) => partitions.length)).toEqual([100, 100])
+    cluster.answer([asked])
+    cluster.commit(cluster.controller.ready())
+    expect(new Set(cluster.image.topic("t19900")!.partitions.map(({ leader }) => leader))).toEqual(new Set([3]))
   })
 
   it("grows linearly", () => {

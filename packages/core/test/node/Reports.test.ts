@@ -25,16 +25,14 @@ describe("whose turn it is to be told of", () => {
     expect([told[0], new Set(told).size]).toEqual([599, 600])
   })
 
-  it("comes to everybody in slices when another controller asks", () => {
+  it("comes to all who have something to say when another controller asks, a heartbeat at a time", () => {
     const { all, telling } = tellingOf(10_000)
-    const told = new Set<number>()
-    telling.everything()
-    while (telling.isUrgent) {
-      const slice = telling.next()
-      expect(slice.size).toBeLessThanOrEqual(520)
-      for (const one of slice) told.add(one)
-    }
-    expect(told.size).toBe(all.length)
+    const speaks = (one: number) => one % 4 === 0
+    telling.everything(speaks)
+    expect(telling.isUrgent).toBe(false)
+    const slices = Array.from({ length: 5 }, () => [...telling.next()])
+    expect(Math.max(...slices.map((slice) => slice.length))).toBeLessThanOrEqual(520)
+    expect(new Set(slices.flat().filter(speaks))).toEqual(new Set(all.filter(speaks)))
   })
 
   it("comes to the others now and then, a few at a time, since a heartbeat may be lost", () => {
