@@ -9,7 +9,6 @@
  * All of it follows from the image: a controller that begins goes on where the last one stopped.
  */
 import { placeReplacement } from "../metadata/Placement.ts"
-import { replicasOn } from "../metadata/ReplayPartitions.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
 import { isLeaving, standingCommand, standingOf } from "../metadata/Standing.ts"
 import { wantedReplicasCommand } from "../metadata/WantedReplicas.ts"
@@ -53,7 +52,7 @@ export class Evacuation {
     this.#leaving = leaving
     this.#dueMs = leaving.size === 0 ? Number.POSITIVE_INFINITY : Math.min(this.#dueMs, nowMs)
     if (!isNews) return
-    for (const node of leaving) partitions.forEachOn(node, (tracked) => dirty.add(tracked))
+    for (const tracked of partitions.all()) if ([...leaving].some((node) => countsOn(tracked, node))) dirty.add(tracked)
   }
 
   #followAbsences(): void {
@@ -119,14 +118,23 @@ export class Evacuation {
     const { image } = this.#work
     this.#lookAgain()
     for (const nodeId of this.#leaving) {
-      if (replicasOn(image, nodeId) > 0) continue
+      if (this.#isCountedOn(nodeId)) continue
       // First what keeps it from coming back, then it is forgotten. Either may be lost, and is said again.
       const isGone = standingOf(image, nodeId) === "gone"
       this.#work.proposeForNode(nodeId, isGone ? { _tag: "UnregisterNode", nodeId } : standingCommand(nodeId, "gone"))
     }
   }
 
+  #isCountedOn(node: number): boolean {
+    for (const tracked of this.#work.partitions.all()) if (countsOn(tracked, node)) return true
+    return false
+  }
+
   nextDeadline(): number {
     return this.#dueMs
   }
 }
+
+/** A partition that is only on its way to a node counts on it, too: it would wait for ever for one that is forgotten. */
+const countsOn = ({ image }: Tracked, node: number): boolean =>
+  image.replicas.includes(node) || image.target.includes(node)

@@ -68,7 +68,12 @@ export class PartitionTable {
     return this.#topics.get(topicId) ?? []
   }
 
-  /** Those with a replica on this node, in the order in which they came. No generator: a fence walks all of them in one turn. */
+  /** In the order in which they came. */
+  *all(): Iterable<Tracked> {
+    for (const partitions of this.#topics.values()) yield* partitions
+  }
+
+  /** Those with a replica on this node, in the same order. No generator: a fence walks all of them in one turn. */
   forEachOn(node: number, visit: (tracked: Tracked) => void): void {
     for (const partitions of this.#topics.values()) {
       for (const tracked of partitions) if (tracked.image.replicas.includes(node)) visit(tracked)
