@@ -146,11 +146,17 @@ export class Balance {
   #end(tracked: Tracked): void {
     tracked.handOver = undefined
     this.#overdue.delete(tracked)
-    if (!this.#underWay.delete(tracked)) return
-    const [next] = this.#waiting
-    if (next === undefined) return
-    this.#waiting.delete(next)
-    this.#work.dirty.add(next)
+    this.#underWay.delete(tracked)
+  }
+
+  /** Places that are free go to those who wait. One that no longer needs its place leaves it free for the next turn. */
+  endTurn(): void {
+    let room = this.#work.options.handOversMax - this.#underWay.size
+    for (const tracked of this.#waiting) {
+      if (room-- <= 0) return
+      this.#waiting.delete(tracked)
+      this.#work.dirty.add(tracked)
+    }
   }
 
   tick(nowMs: number): void {
