@@ -119,6 +119,11 @@ export class PartitionTable {
       tracked.caughtUp = undefined
       tracked.inSync = undefined
     }
+    // A learner that comes is a version, and changes no quorum.
+    const isNext = tracked.settledVersion === before.configVersion && image.configVersion === before.configVersion + 1
+    if (isNext && countsAlike(before, image)) {
+      tracked.settledVersion = image.configVersion
+    }
     if (epochMoved) {
       tracked.serves = false
       tracked.lacking = false
@@ -149,6 +154,10 @@ export class PartitionTable {
 }
 
 const NONE: ReadonlySet<Tracked> = new Set()
+
+/** Of successive versions, which differ by one counted replica at most (rule 17). */
+const countsAlike = (a: PartitionImage, b: PartitionImage): boolean =>
+  a.replicas.length - a.adding.length === b.replicas.length - b.adding.length
 
 const track = (topicId: string, image: PartitionImage): Tracked => ({
   topicId,
