@@ -288,14 +288,16 @@ export class Elections {
       live.filter(({ node }) => !election.asked.has(node))
     )
     const everybody = live.every(({ node }) => election.positions.has(node))
-    const promised = this.#promised(tracked, election, counted)
     const needed = this.#needed(tracked)
+    const isWhole = needed === majorityOf(counted.length)
+    // Who answered before he was given up may be ahead of all that are left, by what was never committed.
+    const heard = isWhole ? counted : counted.filter((replica) => !this.#isGivenUp(replica))
+    const promised = this.#promised(tracked, election, heard)
     if (promised.length < needed) {
       if (everybody) this.#decideUnclean(tracked, election, promised)
       return
     }
     const preferred = tracked.image.replicas[0]!
-    const isWhole = needed === majorityOf(counted.length)
     const chosen = isWhole
       ? choose(counted.length, promised, preferred, election.target)
       : chooseAmongAll(promised, preferred)
