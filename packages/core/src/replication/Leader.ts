@@ -358,7 +358,8 @@ export class Leader<D> {
       this.#seat.event({ _tag: "EpochCommitted", epoch: this.epoch })
     }
     this.#confirm(held)
-    const settled = this.#epochCommitted && log.watermarks.highWatermark === log.end.offset
+    // A version waits for its quorum like a record: what an earlier set committed may be all that there is.
+    const settled = this.#confirmed && log.watermarks.highWatermark === log.end.offset
     if (settled) this.#watch.settled()
     else this.#watch.uncommitted(nowMs)
     this.#watch.heard(nowMs, this.#assignment, this.#followers)

@@ -1,5 +1,5 @@
 /**
- * Tells the controller of a leader that is alive and useless (rule 15): something waits to be committed, and fewer than Q counted
+ * Tells the controller of a leader that is alive and useless (rule 15): something waits to be committed or confirmed, and fewer than Q counted
  * replicas have answered within `lagTimeMaxMs`. A follower that answers and is merely behind is no reason to elect anew, and a
  * set that is smaller than Q is not a fault of the leader.
  */
