@@ -349,7 +349,10 @@ export class Controller {
     const { dirty, urgent, options } = this.#work
     this.#reviewSome(dirty, this.#reviewSome(urgent, options.opsMax))
     if (urgent.size === 0) this.#elections.endTurn()
-    if (dirty.size === 0) this.#balance.endTurn()
+    if (dirty.size === 0) {
+      this.#reassignment.endTurn()
+      this.#balance.endTurn()
+    }
     return this.#work.take() ?? (dirty.size + urgent.size > 0 ? NOTHING_YET : undefined)
   }
 

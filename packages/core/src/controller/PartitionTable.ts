@@ -165,8 +165,8 @@ const track = (topicId: string, image: PartitionImage): Tracked => ({
   image,
   deleted: false,
   confirmed: false,
-  // The set that a partition was made with is the only one so far.
-  settledVersion: 0,
+  // A reassignment ends only when its last set is confirmed.
+  settledVersion: image.target.length === 0 ? image.configVersion : 0,
   caughtUp: undefined,
   inSync: undefined,
   serves: false,

@@ -41,7 +41,7 @@ export class Reassignment {
   forget(tracked: Tracked): void {
     this.#retry.delete(tracked)
     this.#waiting.delete(tracked)
-    this.#leaveSlot(tracked)
+    this.#learning.delete(tracked)
   }
 
   mustMoveLeader(tracked: Tracked): boolean {
@@ -59,20 +59,22 @@ export class Reassignment {
     if (op !== undefined) this.#change(tracked, op)
   }
 
-  /** A learner on a node that is away holds no place: others go on meanwhile. */
+  /** A learner on a node that is away, or without a leader, holds no place: others go on meanwhile. */
   #followSlot(tracked: Tracked): void {
-    const { adding } = tracked.image
+    const { adding, leader } = tracked.image
     const { brokers } = this.#work.image
-    if (adding.some((node) => brokers.get(node)?.fenced === false)) this.#learning.add(tracked)
-    else if (!tracked.changing) this.#leaveSlot(tracked)
+    if (leader !== -1 && adding.some((node) => brokers.get(node)?.fenced === false)) this.#learning.add(tracked)
+    else if (!tracked.changing) this.#learning.delete(tracked)
   }
 
-  #leaveSlot(tracked: Tracked): void {
-    if (!this.#learning.delete(tracked)) return
-    const [next] = this.#waiting
-    if (next === undefined) return
-    this.#waiting.delete(next)
-    this.#work.dirty.add(next)
+  /** Places that are free go to those who wait. One that cannot take its place leaves it free for the next turn. */
+  endTurn(): void {
+    let room = this.#work.options.reassignmentsMax - this.#learning.size
+    for (const tracked of this.#waiting) {
+      if (room-- <= 0) return
+      this.#waiting.delete(tracked)
+      this.#work.dirty.add(tracked)
+    }
   }
 
   /** Writes down what the operator wants. False when the image says it already. */
@@ -133,6 +135,8 @@ export class Reassignment {
           adding: image.adding.filter((node) => !step.nodes.includes(node))
         }
       case "Finish":
+        // A partition without a target has a confirmed set: so the next controller knows it, too.
+        if (tracked.settledVersion !== image.configVersion) return undefined
         // Nothing counted changes: only the order of preference, and that it is done.
         return { replicas: image.target, removing: [], target: [] }
     }

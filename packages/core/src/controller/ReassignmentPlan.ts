@@ -90,13 +90,13 @@ const lostReplica = (
   })
 }
 
-/** Where a cancelled reassignment ends: what is counted stays, and as many go as are more than were wanted. */
+/** Where a cancelled reassignment ends: what is counted stays, but for the one too many that an exchange has on its way. */
 export const cancelledTarget = (partition: PartitionImage): ReadonlyArray<number> => {
   const counted = countedReplicas(partition).map(({ node }) => node)
-  const excess = Math.max(0, counted.length - partition.target.length)
+  // With more than one too many it was on its way to fewer replicas, which is what is cancelled.
+  if (counted.length !== partition.target.length + 1) return counted
   const surplus = counted.filter((node) => !partition.target.includes(node))
   // The leader goes last: it would have to hand over first.
-  const order = [...surplus.filter((node) => node !== partition.leader), ...surplus]
-  const going = order.slice(0, excess)
-  return counted.filter((node) => !going.includes(node))
+  const going = surplus.find((node) => node !== partition.leader) ?? surplus[0]
+  return counted.filter((node) => node !== going)
 }
