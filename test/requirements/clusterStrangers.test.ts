@@ -58,6 +58,13 @@ const begin = (one: BrokerProcess): BrokerProcess => {
   return one
 }
 
+/** Node `id` as the first of a cluster is started: with its own address, and those of `others`. */
+const first = async (id: number, port: number, dataDir: string, ...others: ReadonlyArray<string>) =>
+  new BrokerProcess(await freePort(), dataDir, [
+    ...["--node-id", `${id}`, "--peer", `${id}@127.0.0.1:${port}`, ...others.flatMap((peer) => ["--peer", peer])],
+    ...["--cluster-secret-file", join(secrets, "ours")]
+  ])
+
 describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
   it("who has another secret", async () => {
     stranger = begin(await node(2, "theirs"))
@@ -67,16 +74,11 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
 
   it("a node of another cluster", async () => {
     const port = await freePort()
-    const alone = new BrokerProcess(await freePort(), temporaryDirectory(), [
-      ...["--node-id", "3", "--peer", `3@127.0.0.1:${port}`, "--cluster-secret-file", join(secrets, "ours")]
-    ])
+    const alone = await first(3, port, temporaryDirectory())
     await alone.start()
     await alone.end("SIGTERM")
     // It goes on as the cluster that it is, and tells that the other one is none of its nodes.
-    stranger = new BrokerProcess(alone.port, alone.dataDir, [
-      ...["--node-id", "3", "--peer", `3@127.0.0.1:${port}`, "--peer", `${MEMBER}@127.0.0.1:${memberPort}`],
-      ...["--cluster-secret-file", join(secrets, "ours")]
-    ])
+    stranger = await first(3, port, alone.dataDir, `${MEMBER}@127.0.0.1:${memberPort}`)
     await stranger.start()
     await Promise.all([says(stranger, "belongs to cluster"), says(member, "Node 3 belongs to cluster")])
   })
@@ -94,6 +96,23 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
       expect(second.running).toBe(true)
     } finally {
       await second.dispose()
+    }
+  })
+
+  it("a second cluster, which an empty node that knows nobody would begin where it is missed", async () => {
+    const [port, missed] = [await freePort(), await freePort()]
+    const alone = await first(6, port, temporaryDirectory())
+    await alone.start()
+    await alone.end("SIGTERM")
+    stranger = await first(6, port, alone.dataDir, `7@127.0.0.1:${missed}`)
+    await stranger.start()
+    const empty = await first(7, missed, temporaryDirectory())
+    try {
+      await expect(empty.start()).rejects.toThrow(
+        /Node 6 of a running cluster looks for node 7 .* add --peer 6@HOST:PORT/
+      )
+    } finally {
+      await empty.dispose()
     }
   })
 

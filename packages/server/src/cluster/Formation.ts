@@ -10,7 +10,7 @@ import { incarnationOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import { type BootstrapAnswer, decideBootstrap } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { type Configuration, EMPTY_CONFIGURATION, type Member } from "@chronik-effect/core/raft/Entry.ts"
 import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
-import { Context, Effect, Layer, Queue, Random } from "effect"
+import { Context, Data, Deferred, Effect, Exit, Layer, Queue, Random } from "effect"
 import type { Disk, DiskError } from "../io/Disk.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { type PeerIdentity, Peers } from "../peer/Peers.ts"
@@ -54,12 +54,21 @@ export class Formation extends Context.Service<
     readonly voters: ReadonlyArray<number>
   }): Layer.Layer<
     Formation,
-    ClusterFileRefused | NodeRefused | NodeRemoved | DiskError,
+    ClusterFileRefused | NodeRefused | NodeRemoved | NodeMissed | DiskError,
     NodeIdentity | SelfIdentity | PeerSwitch | Peers | Wal | Disk
   > => Layer.effect(Formation, make(options))
 }
 
+/** An empty node that knows of nobody else would begin a second cluster under the address of a member of the first. */
+export class NodeMissed extends Data.TaggedError("NodeMissed")<{ readonly node: number; readonly by: number }> {
+  override get message() {
+    return `Node ${this.by} of a running cluster looks for node ${this.node} here, and with an empty data directory this node would begin another cluster. To join, add --peer ${this.by}@HOST:PORT; to begin anew, stop the old cluster's nodes first.`
+  }
+}
+
 const PATIENCE_MS = 2_000
+/** Who misses a node tries to reach it again within a second. */
+const MISSED_MS = 1_250
 
 /** The same on every node that begins with the same disks. */
 const clusterIdOf = (voters: ReadonlyArray<Member>): string => {
@@ -89,6 +98,7 @@ const make = Effect.fnUntraced(function* (options: {
   if (file !== undefined) return belong(file.clusterId, file.voters)
   // It has run on its own until now, and is the first of a cluster that others may join.
   if (!identity.fresh && (yield* holdsMetadata)) return belong(identity.clusterId, [self])
+  if (options.voters.every((node) => node === self.node)) yield* refuseIfMissed(self.node)
   const found = yield* search(self, options.voters)
   yield* writeClusterFile(options.directory, found)
   return belong(found.clusterId, found.voters)
@@ -100,6 +110,19 @@ const holdsMetadata = Effect.map(Wal, (wal) => {
     holds ||= kind === FrameKind.Metadata || kind === FrameKind.Vote
   })
   return holds
+})
+
+/** The first node of a cluster that has grown was never told of the others: only they can say that there is one. */
+const refuseIfMissed = Effect.fnUntraced(function* (node: number) {
+  const peers = yield* PeerSwitch
+  const missed = yield* Deferred.make<never, NodeMissed>()
+  const look = (): void => {
+    const member = [...peers.senders.values()].find(({ holdsMetadata: holds }) => holds)
+    if (member !== undefined) Deferred.doneUnsafe(missed, Exit.fail(new NodeMissed({ node, by: member.node })))
+  }
+  peers.introduced = look
+  look()
+  yield* Effect.timeoutOption(Deferred.await(missed), MISSED_MS)
 })
 
 /** Asks until there is an answer: a majority of the voters is not enough (rule 18). */

@@ -29,6 +29,8 @@ export class PeerSwitch extends Context.Service<
     gone: (peer: number) => void
     /** Somebody has said who he is. */
     greeted: () => void
+    /** Somebody has connected to this node, and is among `senders`. */
+    introduced: () => void
     /** By node: questions for a vote that came before anybody took them. A cluster that begins would wait for their repetition. */
     readonly earlyQuestions: Map<number, PeerLanes["raft"]>
     /** By node: what each said when its connection last began. */
@@ -58,6 +60,7 @@ export class PeerSwitch extends Context.Service<
         disconnected: nobody,
         gone: nobody,
         greeted: nobody,
+        introduced: nobody,
         identities,
         senders,
         control: (from, message) => {
@@ -84,7 +87,10 @@ export class PeerSwitch extends Context.Service<
           parts.greeted()
           parts.connected()
         },
-        introduced: (peer) => void senders.set(peer.node, peer),
+        introduced: (peer) => {
+          senders.set(peer.node, peer)
+          parts.introduced()
+        },
         disconnected: (peer) => parts.disconnected(peer),
         gone: (peer) => parts.gone(peer),
         drained: nobody
