@@ -6,22 +6,39 @@ import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import type { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Violation } from "../check/Checker.ts"
 
+/** Of one partition on one node, through all its processes. */
 interface Held {
   /** The log's number on the node: another one is another life of the replica. */
-  readonly stream: number
+  stream: number
+  /** The newest promise that no crash can take back. */
   promised: number
+  /** The newest one that `onPromise` has heard of. */
+  told: number
+}
+
+/** Of one partition: up to where some leader has said that it is committed. */
+interface Committed {
+  offset: number
+}
+
+/** The accounts that concern one replica in one process. */
+interface Watched {
+  readonly held: Held
+  readonly committed: Committed
+  /** When it was looked at last. */
+  leads: boolean
+}
+
+const entryOf = <A>(all: Map<string, A>, key: string, first: A): A => {
+  if (!all.has(key)) all.set(key, first)
+  return all.get(key)!
 }
 
 export class ReplicaWatch {
-  /** By node and partition: the newest promise that no crash can take back. */
   readonly #held = new Map<string, Held>()
-  /** By partition: up to where some leader has said that it is committed. */
-  readonly #committed = new Map<string, number>()
-  /** When they were looked at last. */
-  readonly #leaders = new WeakSet<Partition>()
+  readonly #committed = new Map<string, Committed>()
+  readonly #watched = new WeakMap<Partition, Watched>()
   readonly #onPromise: (node: number, epoch: number) => void
-  /** By node and partition: promises that `onPromise` has heard of. */
-  readonly #told = new Map<string, number>()
 
   /** `onPromise`: a replica has just promised a newer epoch, durably or not. */
   constructor(onPromise: (node: number, epoch: number) => void) {
@@ -33,26 +50,31 @@ export class ReplicaWatch {
     if (hosted === undefined) return
     for (const { replica, shell } of hosted.values()) {
       const { partition } = shell
-      const key = `${partition.topicId}/${partition.partition}`
-      this.#promises(`${node} ${key}`, node, partition, replica)
-      this.#commits(key, node, partition)
+      const watched = this.#watched.get(partition) ?? this.#begin(node, partition)
+      this.#promises(watched.held, node, partition, replica)
+      this.#commits(watched, node, partition)
     }
   }
 
+  #begin(node: number, partition: Partition): Watched {
+    const { stream } = partition
+    const key = `${partition.topicId}/${partition.partition}`
+    const held = entryOf(this.#held, `${node} ${key}`, { stream, promised: -1, told: 0 })
+    if (held.stream !== stream) Object.assign(held, { stream, promised: -1 })
+    const watched = { held, committed: entryOf(this.#committed, key, { offset: 0 }), leads: false }
+    this.#watched.set(partition, watched)
+    return watched
+  }
+
   #promises(
-    key: string,
+    held: Held,
     node: number,
-    { topic, partition, stream }: Partition,
+    { topic, partition }: Partition,
     { promised, memory }: { readonly promised: number; readonly memory: number }
   ): void {
-    if (promised > (this.#told.get(key) ?? 0)) {
-      this.#told.set(key, promised)
+    if (promised > held.told) {
+      held.told = promised
       this.#onPromise(node, promised)
-    }
-    let held = this.#held.get(key)
-    if (held?.stream !== stream) {
-      held = { stream, promised: -1 }
-      this.#held.set(key, held)
     }
     if (promised < held.promised) {
       const what = `has promised ${held.promised} for ${topic}/${partition}, and knows of ${promised}`
@@ -62,18 +84,18 @@ export class ReplicaWatch {
     if (memory === 0) held.promised = promised
   }
 
-  #commits(key: string, node: number, watched: Partition): void {
-    const { topic, partition, leads, highWatermark } = watched
+  #commits(watched: Watched, node: number, { topic, partition, leads, highWatermark }: Partition): void {
+    const { committed } = watched
     // One event may bring it the last acknowledgement and the end of its epoch.
-    const led = leads || this.#leaders.has(watched)
-    if (leads) this.#leaders.add(watched)
-    else this.#leaders.delete(watched)
-    const committed = this.#committed.get(key) ?? 0
-    if (highWatermark <= committed) return
-    if (led) return void this.#committed.set(key, highWatermark)
-    throw new Violation(
-      "committed-by-nobody",
-      `node ${node} takes ${topic}/${partition} for committed up to ${highWatermark}, and its leaders came to ${committed}`
-    )
+    const led = leads || watched.leads
+    watched.leads = leads
+    if (highWatermark <= committed.offset) return
+    if (!led) {
+      throw new Violation(
+        "committed-by-nobody",
+        `node ${node} takes ${topic}/${partition} for committed up to ${highWatermark}, and its leaders came to ${committed.offset}`
+      )
+    }
+    committed.offset = highWatermark
   }
 }

@@ -8,14 +8,23 @@ import type { Kernel } from "../kernel/Kernel.ts"
 import type { MachineDisk } from "./MachineDisk.ts"
 import { MetadataWatch } from "./MetadataWatch.ts"
 import { ReplicaWatch } from "./ReplicaWatch.ts"
-import type { ServerNode } from "./ServerNode.ts"
+import type { ServerNode, Services } from "./ServerNode.ts"
 import { takeRan } from "./SimProcess.ts"
+
+/** One process, and what it was last seen to lead. Looked at after each of its events, so nothing in here makes a string or a list. */
+interface Seen {
+  readonly store: MetadataStore["Service"]
+  readonly log: MetadataLog["Service"]
+  readonly partitions: Partitions["Service"]
+  term: number
+  readonly epochs: Map<Partition, number>
+  readonly starts: Map<Partition, number>
+}
 
 export class ServerRoles {
   readonly #kernel: Kernel
   readonly #nodes: ReadonlyArray<ServerNode>
-  /** By process: the terms and epochs that it has been seen to lead. */
-  readonly #led = new WeakMap<object, Map<string | Partition, number>>()
+  readonly #seen = new WeakMap<Context.Context<Services>, Seen>()
   readonly #watch: ReplicaWatch
   readonly #metadata = new MetadataWatch()
 
@@ -30,43 +39,59 @@ export class ServerRoles {
     if (ran.length === 0) return
     for (const { node, lives, process, services } of this.#nodes) {
       if (process === undefined || services === undefined || !ran.includes(process)) continue
-      let led = this.#led.get(process)
-      if (led === undefined) {
-        led = new Map()
-        this.#led.set(process, led)
+      const seen = this.#seenOf(services)
+      this.#atMetadata(node, lives, seen)
+      if (this.#kernel.tracing) this.#traceStarts(node, seen)
+      this.#watch.look(node, seen.partitions)
+      this.#atLeaders(node, lives, seen)
+    }
+  }
+
+  #seenOf(services: Context.Context<Services>): Seen {
+    let seen = this.#seen.get(services)
+    if (seen === undefined) {
+      seen = {
+        store: Context.get(services, MetadataStore),
+        log: Context.get(services, MetadataLog),
+        partitions: Context.get(services, Partitions),
+        term: -1,
+        epochs: new Map(),
+        starts: new Map()
       }
-      const at = { node, incarnation: lives }
-      this.#metadata.look(node, Context.get(services, MetadataStore).image())
-      const log = Context.get(services, MetadataLog)
-      const { term, committedOffset } = log.quorum()
-      this.#metadata.isIn(node, term, log.shared?.leads() === true)
-      if (log.shared?.leads() === true) {
-        if (led.get("metadata") !== term) {
-          led.set("metadata", term)
-          this.#kernel.trace(node, () => `leads the metadata log in term ${term}`)
-          this.#kernel.observe({ _tag: "RaftRole", role: "leader", term, lastIndex: committedOffset, ...at })
-        }
-      }
-      const partitions = Context.get(services, Partitions)
-      for (const partition of partitions.all()) {
-        const key = `start ${partition.topic}/${partition.partition}`
-        if ((led.get(key) ?? 0) === partition.logStartOffset) continue
-        led.set(key, partition.logStartOffset)
-        this.#kernel.trace(
-          node,
-          () => `${partition.topic}/${partition.partition} begins at ${partition.logStartOffset}`
-        )
-      }
-      this.#watch.look(node, partitions)
-      // A node alone leads whatever it has in the epoch that it always had.
-      if (partitions.replication === undefined) continue
-      for (const partition of partitions.all()) {
-        const { leads, leaderEpoch: epoch, topic, topicId, partition: number, logEndOffset } = partition
-        if (!leads || led.get(partition) === epoch) continue
-        led.set(partition, epoch)
-        this.#kernel.trace(node, () => `leads ${topic}/${number} in epoch ${epoch} from ${logEndOffset}`)
-        this.#kernel.observe({ _tag: "Leads", epoch, topicId, partition: number, markerOffset: logEndOffset, ...at })
-      }
+      this.#seen.set(services, seen)
+    }
+    return seen
+  }
+
+  #atMetadata(node: number, incarnation: number, seen: Seen): void {
+    this.#metadata.look(node, seen.store.image())
+    const { term, committedOffset } = seen.log.quorum()
+    const leads = seen.log.shared?.leads() === true
+    this.#metadata.isIn(node, term, leads)
+    if (!leads || seen.term === term) return
+    seen.term = term
+    this.#kernel.trace(node, () => `leads the metadata log in term ${term}`)
+    this.#kernel.observe({ _tag: "RaftRole", role: "leader", term, lastIndex: committedOffset, node, incarnation })
+  }
+
+  #traceStarts(node: number, { partitions, starts }: Seen): void {
+    for (const partition of partitions.all()) {
+      if ((starts.get(partition) ?? 0) === partition.logStartOffset) continue
+      starts.set(partition, partition.logStartOffset)
+      this.#kernel.trace(node, () => `${partition.topic}/${partition.partition} begins at ${partition.logStartOffset}`)
+    }
+  }
+
+  /** A node alone leads whatever it has in the epoch that it always had. */
+  #atLeaders(node: number, incarnation: number, { partitions, epochs }: Seen): void {
+    if (partitions.replication === undefined) return
+    for (const { shell } of partitions.replication.hosting.hosted.values()) {
+      const { partition } = shell
+      if (!partition.leads || epochs.get(partition) === partition.leaderEpoch) continue
+      const { leaderEpoch: epoch, topic, topicId, partition: number, logEndOffset: markerOffset } = partition
+      epochs.set(partition, epoch)
+      this.#kernel.trace(node, () => `leads ${topic}/${number} in epoch ${epoch} from ${markerOffset}`)
+      this.#kernel.observe({ _tag: "Leads", epoch, topicId, partition: number, markerOffset, node, incarnation })
     }
   }
 }

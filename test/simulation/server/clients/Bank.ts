@@ -94,9 +94,8 @@ class Teller {
           const again = error.retriable || errorCode === ErrorCode.CONCURRENT_TRANSACTIONS
           if (!again) return { answer: result.success, isFirst }
           last = error
-          // Told when a change was under way, which may be there all the same.
-          if (errorCode !== ErrorCode.NOT_COORDINATOR && errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS)
-            isFirst = false
+          // All others are told when a change was under way, too, which may be there all the same: NOT_COORDINATOR also in Kafka.
+          if (errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS) isFirst = false
         } else {
           last = result.failure
           isFirst = false
