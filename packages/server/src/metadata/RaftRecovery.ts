@@ -95,7 +95,7 @@ class Frames {
   readonly places = new EntryPlaces()
   hardState: HardState = INITIAL_HARD_STATE
   voteAddress = -1
-  /** Index of the first frame that does not continue the log. What follows it is not read any more. */
+  /** Index of the first frame that does not continue the log. A later one that does replaces it, and nothing is missing. */
   gapAt: number | undefined
   readonly #snapshotIndex: number
 
@@ -110,11 +110,11 @@ class Frames {
 
   entry(entry: Entry, address: number, length: number): void {
     const { index } = entry
-    if (this.gapAt !== undefined) return
     if (index > this.endIndex) {
-      this.gapAt = index
+      this.gapAt ??= index
       return
     }
+    this.gapAt = undefined
     this.entries.splice(Math.max(0, index - this.#snapshotIndex - 1))
     this.places.cut(index)
     if (index <= this.#snapshotIndex) return

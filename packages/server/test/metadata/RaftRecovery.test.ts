@@ -124,6 +124,15 @@ describe("recovery", () => {
     })
   )
 
+  it.effect("misses nothing before entries that were replaced, whose first ones went with their segment", () =>
+    Effect.gen(function* () {
+      const frames = [vote(1), ...entries(5, 6, 1), vote(2), ...entries(3, 4, 2)]
+      expect(pointsOf(yield* recover(frames, [[2, 1]]))).toEqual(["3@2", "4@2"])
+      expect(pointsOf(yield* recover(frames, [[3, 2]]))).toEqual(["4@2"])
+      expect((yield* Effect.flip(recover(frames, [[1, 1]]))).message).toContain("entries 2 to 4")
+    })
+  )
+
   it.effect("refuses a gap, and says which entries are missing", () =>
     Effect.gen(function* () {
       const refused = yield* Effect.flip(recover([vote(1), ...entries(6, 8, 1)], [[2, 1]]))
