@@ -155,15 +155,22 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
     subscribe: (listener) => state.subscribe(listener),
     brokerConfig: () => state.brokerConfig(),
     settle: (segment) =>
-      Effect.suspend(() => {
-        const upTo = log.endOffsetBelow(segment.endAddress)
-        return state
-          .reached(upTo)
-          .pipe(Effect.andThen(snapshot(upTo)), Effect.andThen(log.keepVote(segment.endAddress)))
-      }),
+      appliedBelow(state, log, segment.endAddress).pipe(
+        Effect.flatMap(snapshot),
+        Effect.andThen(log.keepVote(segment.endAddress))
+      ),
     failure: Deferred.await(failure),
     pending: () => state.pending
   })
+})
+
+/**
+ * End offset of the entries below a WAL address, once they are applied. It looks again whenever the image moves: another leader may
+ * have replaced them by fewer, and the log of an idle cluster never gets to where they ended.
+ */
+const appliedBelow = Effect.fnUntraced(function* (state: State, log: MetadataLog["Service"], address: number) {
+  while (state.image.offset < log.endOffsetBelow(address)) yield* state.reached(state.image.offset + 1)
+  return log.endOffsetBelow(address)
 })
 
 /** Saves what is applied, unless a snapshot covers everything below `upTo`. By itself whenever one is due. */

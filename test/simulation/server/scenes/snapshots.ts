@@ -1,24 +1,37 @@
-/** A node comes back that needs the leader's snapshot of the metadata, and its disk refuses that. */
+/** Snapshots of the metadata: a leader's that the disk refuses, and the own ones that let the write-ahead log go on. */
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { Context } from "effect"
+import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
+import { Context, Effect } from "effect"
+import type { ServerNode } from "../ServerNode.ts"
 import type { Play, Scene } from "./Scene.ts"
 
-const refusing = (scene: Scene, code: string) => {
-  const { cluster, controller } = scene
-  const [leader, away] = [cluster.node(controller), cluster.node(scene.othersThan(controller)[0]!)]
-  away.crash("killed")
+const run = ({ cluster }: Scene, { process }: ServerNode, effect: Effect.Effect<unknown, unknown>): void =>
+  void process!.call(() => cluster.network.run(process!, effect))
+
+const saveSnapshot = (scene: Scene, node: ServerNode): void => {
+  run(scene, node, Context.get(node.services!, MetadataStore).settle({ endAddress: Number.MAX_SAFE_INTEGER }))
+  scene.pass(100)
+}
+
+/** The others make a change that they can tell by a snapshot only. */
+const goOnWithout = (scene: Scene, away: ServerNode): void => {
   scene.pass(1_000)
   scene.ask("a topic", (kafka) => createTopic(kafka, { name: "t", partitions: 1, replicationFactor: 2 }))
   // After a start they have the snapshot, and none of the entries that it covers.
-  for (const node of [leader, cluster.node(scene.othersThan(controller)[1]!)]) {
-    const saved = Context.get(node.services!, MetadataStore).settle({ endAddress: Number.MAX_SAFE_INTEGER })
-    node.process!.call(() => cluster.network.run(node.process!, saved))
-    scene.pass(100)
+  for (const node of scene.cluster.nodes.filter((other) => other !== away)) {
+    saveSnapshot(scene, node)
     node.crash("killed")
     node.start()
     scene.until("it serves again", () => node.services !== undefined)
   }
+}
+
+const refusing = (scene: Scene, code: string) => {
+  const away = scene.cluster.node(scene.othersThan(scene.controller)[0]!)
+  away.crash("killed")
+  goOnWithout(scene, away)
   away.start()
   const { lives } = away
   let refusals = 0
@@ -26,6 +39,41 @@ const refusing = (scene: Scene, code: string) => {
     operation === "write" && path.includes(".snapshot") && ++refusals <= 2 ? code : undefined
   scene.until("the snapshot is refused", () => refusals > 0)
   return { away, lives }
+}
+
+/** A controller that is cut off writes entries on both sides of a segment's end. The next one has fewer in their place. */
+const replaced = (scene: Scene): void => {
+  const { cluster, controller } = scene
+  const node = cluster.node(controller)
+  const wal = Context.get(node.services!, Wal)
+  const store = Context.get(node.services!, MetadataStore)
+  const propose = (count: number): void => {
+    const proposal = store.propose({ _tag: "AllocateProducerIds", nodeId: controller, count: 1 }, 10)
+    for (let i = 0; i < count; i++) run(scene, node, proposal)
+    scene.pass(20)
+  }
+  scene.ask("so many records that the log has a segment to go on in", (kafka) =>
+    Effect.gen(function* () {
+      yield* createTopic(kafka, { name: "t", partitions: 1, replicationFactor: 3 })
+      const producer = yield* makeProducer(kafka, { idempotent: true })
+      for (let i = 0; i < 8; i++) yield* producer.send("t", 0, [{ value: new Uint8Array(60_000) }])
+    })
+  )
+  scene.pass(1_000)
+  saveSnapshot(scene, node)
+  scene.part(controller, scene.othersThan(controller))
+  propose(30)
+  const { sequence } = wal.segments().at(-1)!
+  wal.endSegment()
+  const isSealed = () => wal.segments().at(-1)!.sequence > sequence
+  for (let i = 0; i < 10 && !isSealed(); i++) propose(1)
+  scene.must("the segment ends", isSealed())
+  scene.pass(2_000)
+  scene.part(controller, scene.othersThan(controller), false)
+  scene.until("the segment is recycled", () => wal.segments()[0]!.sequence > sequence)
+  node.crash("killed")
+  node.start()
+  scene.until("it starts again", () => cluster.serves)
 }
 
 export const SNAPSHOT_SCENES: ReadonlyArray<Play> = [
@@ -45,5 +93,6 @@ export const SNAPSHOT_SCENES: ReadonlyArray<Play> = [
       const { process } = refusing(scene, "EIO").away
       scene.until("it ends", () => process?.alive !== true)
     }
-  }
+  },
+  { name: "a segment does not wait for metadata that another leader has replaced", nodes: 3, play: replaced }
 ]
