@@ -73,6 +73,8 @@ export class Outlet implements ShellPorts {
   /** The newest one; with its bytes only where a peer may ask for them. */
   #snapshot: SnapshotFile.StoredSnapshot | undefined
   snapshotOffset = 0
+  /** Completes with the next one. */
+  #kept = Deferred.makeUnsafe<void>()
 
   constructor(
     stalls: Queue.Enqueue<void>,
@@ -110,6 +112,18 @@ export class Outlet implements ShellPorts {
   keep(snapshot: SnapshotFile.StoredSnapshot): void {
     this.snapshotOffset = snapshot.endOffset
     if (this.#peers !== undefined) this.#snapshot = snapshot
+    const kept = this.#kept
+    this.#kept = Deferred.makeUnsafe<void>()
+    Deferred.doneUnsafe(kept, Exit.void)
+  }
+
+  /** Completes when a durable snapshot covers everything below `endOffset`. */
+  covers(endOffset: number): Effect.Effect<void> {
+    return Effect.suspend(() =>
+      endOffset <= this.snapshotOffset
+        ? Effect.void
+        : Effect.andThen(Deferred.await(this.#kept), this.covers(endOffset))
+    )
   }
 
   readSnapshot(index: number, at: number, maxBytes: number): Uint8Array | undefined {

@@ -230,13 +230,14 @@ const serviceOf = (
     },
     saveSnapshot: (endOffset, payload) =>
       Effect.suspend(() => {
-        // A leader's snapshot may have overtaken it.
-        if (endOffset <= outlet.snapshotOffset) return Effect.void
+        // A leader's snapshot may overtake it at any time. The machine knows of that one before the disk has it.
+        const isOvertaken = () => endOffset <= shell.raft.firstIndex
+        if (isOvertaken()) return outlet.covers(endOffset)
         const snapshot = { endOffset, ...shell.headerAt(endOffset - 1), payload }
         return Effect.map(files.save(snapshot), () => {
           if (endOffset <= outlet.snapshotOffset) return
           outlet.keep(snapshot)
-          shell.snapshotSaved(endOffset - 1, payload.length)
+          if (!isOvertaken()) shell.snapshotSaved(endOffset - 1, payload.length)
         })
       }),
     snapshotOffset: () => outlet.snapshotOffset,

@@ -1,9 +1,11 @@
 /** Snapshots of the metadata: a leader's that the disk refuses, and the own ones that let the write-ahead log go on. */
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Context, Effect } from "effect"
+import { restless } from "../ServerAtRest.ts"
 import type { ServerNode } from "../ServerNode.ts"
 import type { Play, Scene } from "./Scene.ts"
 
@@ -76,6 +78,40 @@ const replaced = (scene: Scene): void => {
   scene.until("it starts again", () => cluster.serves)
 }
 
+/** The leader's snapshot comes while one of the node's own is being saved, and before it begins another. */
+const overtaken = (scene: Scene): void => {
+  const { cluster } = scene
+  const away = cluster.node(scene.othersThan(scene.controller)[0]!)
+  const log = Context.get(away.services!, MetadataLog)
+  const { offset } = Context.get(away.services!, MetadataStore).image()
+  const others = scene.othersThan(away.node)
+  scene.part(away.node, others)
+  goOnWithout(scene, away)
+  // Only snapshots are held up: the leader sends its own when the node has written down the term.
+  const { later } = away.disk
+  const held: Array<() => void> = []
+  away.disk.later = (operation, done) =>
+    operation === "syncDirectory" ? void held.push(() => later(operation, done)) : later(operation, done)
+  const ends: Array<string> = []
+  const save = () =>
+    run(
+      scene,
+      away,
+      Effect.map(Effect.exit(log.saveSnapshot(offset, new Uint8Array(0))), ({ _tag }) => ends.push(_tag))
+    )
+  save()
+  scene.part(away.node, others, false)
+  scene.until("the leader's snapshot is there", () => log.quorum().committedOffset > offset)
+  save()
+  scene.pass(100)
+  scene.must(`neither ends before a snapshot is durable: ${ends}`, ends.length === 0)
+  away.disk.later = later
+  for (const goOn of held) goOn()
+  scene.until("both end", () => ends.length === 2)
+  scene.must(`both succeed: ${ends}`, !ends.includes("Failure"))
+  scene.until("all are at rest", () => restless(cluster.nodes) === undefined)
+}
+
 export const SNAPSHOT_SCENES: ReadonlyArray<Play> = [
   {
     name: "a node without room for the leader's snapshot waits for some",
@@ -94,5 +130,6 @@ export const SNAPSHOT_SCENES: ReadonlyArray<Play> = [
       scene.until("it ends", () => process?.alive !== true)
     }
   },
-  { name: "a segment does not wait for metadata that another leader has replaced", nodes: 3, play: replaced }
+  { name: "a segment does not wait for metadata that another leader has replaced", nodes: 3, play: replaced },
+  { name: "a node's own snapshot may be overtaken by the leader's", nodes: 3, play: overtaken }
 ]
