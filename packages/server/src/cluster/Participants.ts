@@ -96,8 +96,9 @@ export const changeLog = (shared: SharedStore, order: LogOrder, answer: (errorCo
     const started = shared.log.transferLeadership(order.member) === "started"
     return answer(started ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST)
   }
-  const ticket = shared.ticket((committed) => answer(committed ? ErrorCode.NONE : ErrorCode.REQUEST_TIMED_OUT))
-  const outcome = shared.log.changeMembership(ticket, { _tag: order._tag, member: order.member })
+  const outcome = shared.changeMembership({ _tag: order._tag, member: order.member }, (committed) =>
+    answer(committed ? ErrorCode.NONE : ErrorCode.REQUEST_TIMED_OUT)
+  )
   if (outcome === "proposed") return
   answer(outcome === "not-leader" ? ErrorCode.NOT_CONTROLLER : ErrorCode.INVALID_REQUEST)
 }

@@ -13,6 +13,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Forwarding, type Written } from "@chronik-effect/core/node/Forwarding.ts"
 import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
 import type { ForwardMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
+import type { ChangeOutcome, MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
 import type { ReadOutcome } from "@chronik-effect/core/raft/Ready.ts"
 import { Effect, Exit, Queue } from "effect"
 import type { Alarm } from "../actor/Alarm.ts"
@@ -33,8 +34,8 @@ export interface SharedStore {
   readonly propose: (command: Command, timeoutMs: number) => Effect.Effect<CommandResult, MetadataError>
   /** The same without a fiber. */
   readonly write: (command: Command, timeoutMs: number, answer: Written) => void
-  /** A change of the log's members: `ended` when it is committed. */
-  readonly ticket: (ended: (committed: boolean) => void) => number
+  /** A change of the log's members. `ended` follows only where it is proposed. */
+  readonly changeMembership: (change: MembershipChange, ended: (committed: boolean) => void) => ChangeOutcome
   /**
    * Completes when the image holds everything that was committed when this was called (ReadIndex); false when nobody could say
    * so in time. Those who ask together share one question.
@@ -133,7 +134,12 @@ export const makeShared = (
           resume(Effect.succeed(result))
         })
       ),
-    ticket: (ended) => state.register(new Uint8Array(0), (exit) => ended(Exit.isSuccess(exit))).ticket,
+    changeMembership: (change, ended) => {
+      const waiter = state.register(new Uint8Array(0), (exit) => ended(Exit.isSuccess(exit)))
+      const outcome = log.changeMembership(waiter.ticket, change)
+      if (outcome !== "proposed") state.leave(waiter)
+      return outcome
+    },
     current: (timeoutMs) =>
       Effect.callback((resume) => barrier.wait(timeoutMs, (isCurrent) => resume(Effect.succeed(isCurrent)))),
     onNews: (listener) => {

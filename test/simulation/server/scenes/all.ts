@@ -1,5 +1,6 @@
 /** Every scene, and a world in which a seed is the number of one: so a planted bug is looked for where the scene is. */
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
+import { EMPTY_DISK_SCENES } from "./emptyDisks.ts"
 import { FAILOVER_SCENES } from "./failovers.ts"
 import { GROUP_SCENES } from "./groups.ts"
 import { METADATA_SCENES } from "./metadata.ts"
@@ -18,7 +19,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...GROUP_SCENES,
   ...TRANSACTION_SCENES,
   ...FAILOVER_SCENES,
-  ...SNAPSHOT_SCENES
+  ...SNAPSHOT_SCENES,
+  ...EMPTY_DISK_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {

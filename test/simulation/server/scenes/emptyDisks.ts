@@ -1,0 +1,82 @@
+/** Nodes that come back with an empty disk under their old id. */
+
+import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
+import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { Disk } from "@chronik-effect/server/io/Disk.ts"
+import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { FORMAT, writeNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
+import { Context, Effect } from "effect"
+import { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
+import { restless } from "../ServerAtRest.ts"
+import type { Play, Scene } from "./Scene.ts"
+
+const TOPIC = "t"
+
+const write = (scene: Scene): void => {
+  scene.ask("a record", (kafka) =>
+    Effect.flatMap(makeProducer(kafka, { idempotent: true }), (producer) =>
+      producer.send(TOPIC, 0, [{ value: new Uint8Array(100) }])
+    )
+  )
+}
+
+const wipe = ({ cluster }: Scene, number: number): void => {
+  const node = cluster.node(number)
+  node.crash("killed")
+  node.disk = new SimulatedDisk(number)
+  // Formatted here: a node counts its first start from the time of day, which in a simulated process may be before the last one's.
+  const id = makeUuid(new Uint8Array(16).fill(number))
+  const file = { format: FORMAT, clusterId: id, nodeId: number, directoryId: id, incarnation: 2 ** 31 }
+  node.disk.service.makeDirectory("/data")
+  Effect.runSync(Effect.provideService(writeNodeFile("/data", file), Disk, node.disk.service))
+  node.start()
+}
+
+const quorumOf = (scene: Scene) => Context.get(scene.cluster.node(scene.controller).services!, MetadataLog).quorum()
+
+const takenIn = (scene: Scene): void => {
+  scene.until("all serve", () => scene.cluster.serves)
+  scene.until("all vote and hold the topic", () =>
+    scene.cluster.nodes.every(({ services }) => {
+      const { voters } = Context.get(services!, MetadataLog).quorum().configuration
+      const { isr, adding } = Context.get(services!, MetadataStore).image().topic(TOPIC)!.partitions[0]!
+      return voters.length === 3 && isr.length === 3 && adding.length === 0
+    })
+  )
+  scene.pass(500)
+  scene.must(`all are at rest, but ${restless(scene.cluster.nodes)}`, restless(scene.cluster.nodes) === undefined)
+}
+
+const begun = (scene: Scene): void => {
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1, replicationFactor: 3 }))
+  write(scene)
+}
+
+const inTurns = (scene: Scene): void => {
+  begun(scene)
+  for (const node of [scene.controller, ...scene.othersThan(scene.controller)]) {
+    wipe(scene, node)
+    takenIn(scene)
+    write(scene)
+  }
+  scene.must("no record is lost", scene.partition(scene.leaderOf(TOPIC), TOPIC)!.highWatermark === 4)
+}
+
+/** The controller asks at each look that it may vote, and is refused. */
+const behind = (scene: Scene): void => {
+  begun(scene)
+  const [node] = scene.othersThan(scene.controller)
+  wipe(scene, node!)
+  scene.cluster.disk(node!).slowDown(1_000)
+  scene.until("it learns", () => quorumOf(scene).configuration.learners.length === 1)
+  scene.pass(1_000)
+  scene.cluster.disk(node!).slowDown(1)
+  takenIn(scene)
+}
+
+export const EMPTY_DISK_SCENES: ReadonlyArray<Play> = [
+  { name: "all disks are replaced by empty ones, one after the other", nodes: 3, play: inTurns },
+  { name: "a change of the voters that is refused leaves nothing that waits", nodes: 3, play: behind }
+]
