@@ -293,7 +293,8 @@ const writeWhenThereIsRoom = (
 const keepVote = (shell: RaftShell, wal: Wal["Service"], address: number): Effect.Effect<void, WalFailed> =>
   Effect.suspend(() => {
     const kept = shell.keepVote(address)
-    if (kept === "durable") return Effect.void
-    if (kept === "written") return wal.flushed
+    // A write under way may be what has replaced the entries below: without it a start would miss them.
+    if (kept === "durable" && shell.writesUnderWay === 0) return Effect.void
+    if (kept !== "no-room") return wal.flushed
     return Effect.andThen(wal.room, keepVote(shell, wal, address))
   })

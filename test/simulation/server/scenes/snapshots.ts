@@ -44,7 +44,7 @@ const refusing = (scene: Scene, code: string) => {
 }
 
 /** A controller that is cut off writes entries on both sides of a segment's end. The next one has fewer in their place. */
-const replaced = (scene: Scene): void => {
+const deposed = (scene: Scene) => {
   const { cluster, controller } = scene
   const node = cluster.node(controller)
   const wal = Context.get(node.services!, Wal)
@@ -71,11 +71,42 @@ const replaced = (scene: Scene): void => {
   for (let i = 0; i < 10 && !isSealed(); i++) propose(1)
   scene.must("the segment ends", isSealed())
   scene.pass(2_000)
+  // The leader after the next one has to look for where the logs agree: its term is durable here before its entries are written.
+  const next = cluster.node(scene.controller)
+  next.crash("killed")
+  next.start()
+  scene.until("the others serve", () => cluster.serves)
   scene.part(controller, scene.othersThan(controller), false)
+  return { node, wal, store, sequence }
+}
+
+const replaced = (scene: Scene): void => {
+  const { node, wal, sequence } = deposed(scene)
   scene.until("the segment is recycled", () => wal.segments()[0]!.sequence > sequence)
   node.crash("killed")
   node.start()
-  scene.until("it starts again", () => cluster.serves)
+  scene.until("it starts again", () => scene.cluster.serves)
+}
+
+/** Else a power cut brings back the old entries, without the first of them. */
+const replacedInMemory = (scene: Scene): void => {
+  const { node, wal, store, sequence } = deposed(scene)
+  const log = Context.get(node.services!, MetadataLog)
+  const endAddress = (sequence + 1) * wal.segmentBytes
+  scene.until("they are replaced", () => log.endOffsetBelow(endAddress) === log.snapshotOffset())
+  scene.cluster.disk(node.node).slowDown(1_000_000)
+  let mayGo = false
+  run(
+    scene,
+    node,
+    Effect.map(store.settle({ endAddress }), () => {
+      mayGo = true
+    })
+  )
+  scene.pass(20)
+  scene.must("the segment stays while that is on no disk", !mayGo)
+  scene.cluster.disk(node.node).slowDown(1)
+  scene.until("it may go", () => mayGo)
 }
 
 /** The leader's snapshot comes while one of the node's own is being saved, and before it begins another. */
@@ -131,5 +162,6 @@ export const SNAPSHOT_SCENES: ReadonlyArray<Play> = [
     }
   },
   { name: "a segment does not wait for metadata that another leader has replaced", nodes: 3, play: replaced },
+  { name: "a segment stays until what replaces its metadata is durable", nodes: 3, play: replacedInMemory },
   { name: "a node's own snapshot may be overtaken by the leader's", nodes: 3, play: overtaken }
 ]
