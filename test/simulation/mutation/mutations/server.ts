@@ -205,7 +205,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   planted(
     "the directory of a partition that is gone stays",
     "topics and moves",
-    "storage/log/PartitionStores.ts",
+    "storage/log/DroppedLogs.ts",
     "    removeDirectory(context, name, identity.settings().fileDeleteDelayMs, doomedName)\n",
     "",
     { scene: "the directory of a deleted topic goes" }

@@ -8,10 +8,8 @@
  * At the end of its scope (after those who append) it writes the checkpoint that makes the next start quick.
  */
 import { EMPTY_BYTES } from "@chronik-effect/core/base/Bytes.ts"
-import { DROPPED_FRAME_BYTES, writeDroppedFrame } from "@chronik-effect/core/log/LogFrames.ts"
 import { PRODUCER_BYTES, ProducerBudget } from "@chronik-effect/core/log/ProducerState.ts"
 import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
 import { Context, Effect, Layer, Queue, Semaphore } from "effect"
 import { type SupervisedOptions, supervise } from "../../actor/Supervisor.ts"
 import { Disk, DiskError, writeWhole, writeWholeLater } from "../../io/Disk.ts"
@@ -23,15 +21,18 @@ import {
   type PartitionEntry,
   readCheckpoint
 } from "./Checkpoint.ts"
+import { partitionDirectoryName } from "./DirectoryName.ts"
 import {
-  DELETED_SUFFIX,
-  deletedDirectoryName,
-  dropOfDirectory,
-  droppedDirectoryName,
-  partitionDirectoryName,
-  topicIdOfDirectory
-} from "./DirectoryName.ts"
-import { collectLogs, RecoveredStream, recoverStore } from "./LogRecovery.ts"
+  completeDrops,
+  deleteStore,
+  dropRemains,
+  dropStore,
+  noteDropped,
+  type Recovering,
+  removeDirectory,
+  sweepOrphans
+} from "./DroppedLogs.ts"
+import { collectLogs, type RecoveredStream, recoverStore } from "./LogRecovery.ts"
 import type { PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
 import { saveProducers } from "./PartitionStoreSnapshots.ts"
 import { PLACED_BYTES_MIN } from "./PlacedBatches.ts"
@@ -288,32 +289,6 @@ const readLogs = (context: StoreContext, dataDir: string, uncovered: Uncovered):
   return recovering
 }
 
-/** A crash has come between the end of a replica's files and the note of it: what the WAL has of that log is no log. */
-const completeDrops = (context: StoreContext, { streams, directories }: Recovering): void => {
-  for (const name of directories) {
-    const drop = dropOfDirectory(name)
-    const known = drop && streams.get(drop.stream)
-    if (drop === undefined || (known?.hostedAt ?? 0) >= drop.at) continue
-    streams.set(drop.stream, droppedStream(known?.promised ?? 0, drop.at))
-    // Without room for the note the directory is not swept, and tells the next start.
-    if (!noteDropped(context, drop.stream, drop.at)) directories.delete(name)
-  }
-}
-
-const droppedStream = (promised: number, at: number): RecoveredStream => {
-  const kept = new RecoveredStream()
-  kept.promised = promised
-  kept.hostedAt = at
-  kept.dropped = true
-  return kept
-}
-
-/** What was recovered and not yet asked for. */
-interface Recovering {
-  readonly streams: Map<number, RecoveredStream>
-  readonly directories: Set<string>
-}
-
 const openStore = (
   context: StoreContext,
   stores: Map<number, PartitionStore>,
@@ -335,96 +310,6 @@ const openStore = (
   recovering.streams.delete(identity.stream)
   stores.set(identity.stream, store)
   return store
-}
-
-const deleteStore = (
-  context: StoreContext,
-  stores: Map<number, PartitionStore>,
-  recovering: Recovering,
-  store: PartitionStore,
-  doomedName?: string
-): void => {
-  store.markDeleted()
-  stores.delete(store.stream)
-  context.uncleaned.delete(store)
-  const { segments, identity } = store
-  // The settler may have made it just now.
-  const hasDirectory = segments.directoryExists || context.disk.exists(segments.directory)
-  segments.abandon()
-  if (!hasDirectory) return
-  const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
-  // A node that starts may learn of the deletion before it sweeps what nobody has asked for.
-  recovering.directories.delete(name)
-  try {
-    removeDirectory(context, name, identity.settings().fileDeleteDelayMs, doomedName)
-  } catch (error) {
-    if (!(error instanceof DiskError)) throw error
-    context.report(`The directory of a deleted topic stays until the next start. ${error.message}`)
-  }
-}
-
-const dropStore = (
-  context: StoreContext,
-  stores: Map<number, PartitionStore>,
-  recovering: Recovering,
-  store: PartitionStore,
-  at: number
-): void => {
-  recovering.streams.set(store.stream, droppedStream(store.promised, at))
-  deleteStore(context, stores, recovering, store, droppedDirectoryName(store.stream, at))
-}
-
-const dropRemains = (
-  context: StoreContext,
-  { streams, directories }: Recovering,
-  { topic, partition, topicId, stream }: Omit<PartitionIdentity, "settings">,
-  at: number
-): void => {
-  const name = partitionDirectoryName(topic, partition, topicId)
-  const known = streams.get(stream)
-  if (!directories.has(name) && (known === undefined || known.dropped)) return
-  // Without room for the note the next start tries again.
-  if ((known?.hostedAt ?? 0) > at || !noteDropped(context, stream, at)) return
-  streams.set(stream, droppedStream(known?.promised ?? 0, at))
-  if (directories.delete(name)) removeDirectory(context, name, 0, droppedDirectoryName(stream, at))
-}
-
-const noteDropped = (context: StoreContext, stream: number, at: number): boolean => {
-  const { wal } = context
-  const address = wal.reserve(FrameKind.Hosted, stream, DROPPED_FRAME_BYTES, 0)
-  if (address < 0) return false
-  writeDroppedFrame(wal.chunkAt(address), wal.placeAt(address), at)
-  context.controlWritten(address)
-  return true
-}
-
-const removeDirectory = (
-  { disk, directory, removals }: StoreContext,
-  name: string,
-  delayMs: number,
-  doomedName = deletedDirectoryName(name)
-): void => {
-  let doomed = disk.join(directory, doomedName)
-  // A replica that comes and goes may leave a second directory while the first one waits.
-  for (let n = 2; disk.exists(doomed); n++) doomed = disk.join(directory, deletedDirectoryName(`${name}.${n}`))
-  disk.rename(disk.join(directory, name), doomed)
-  removals.later(doomed, delayMs)
-}
-
-const sweepOrphans = (context: StoreContext, recovering: Recovering, isKnown: (topicId: string) => boolean): number => {
-  let removed = 0
-  for (const name of recovering.directories) {
-    const isOurs = name.endsWith(DELETED_SUFFIX)
-    const topicId = topicIdOfDirectory(name)
-    // A name that we did not make is left alone.
-    if (!isOurs && (topicId === undefined || isKnown(topicId))) continue
-    if (isOurs) context.removals.later(context.disk.join(context.directory, name), 0)
-    else removeDirectory(context, name, 0)
-    removed++
-  }
-  for (const [stream, { dropped }] of recovering.streams) if (!dropped) recovering.streams.delete(stream)
-  recovering.directories.clear()
-  return removed
 }
 
 const takeCheckpoint = (

@@ -1,0 +1,140 @@
+/**
+ * The end of logs on this node: of a deleted topic, of a replica that has left, and what a crash has left of either.
+ *
+ * A directory is renamed at once and removed later (`Removals`). Of a replica that has left the promise stays, and the metadata offset at
+ * which it did: in the directory's new name, in a frame of the WAL, and in checkpoints. `PartitionStores` owns the maps that are changed here.
+ */
+import { DROPPED_FRAME_BYTES, writeDroppedFrame } from "@chronik-effect/core/log/LogFrames.ts"
+import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { DiskError } from "../../io/Disk.ts"
+import {
+  DELETED_SUFFIX,
+  deletedDirectoryName,
+  dropOfDirectory,
+  droppedDirectoryName,
+  partitionDirectoryName,
+  topicIdOfDirectory
+} from "./DirectoryName.ts"
+import { RecoveredStream } from "./LogRecovery.ts"
+import type { PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
+import type { StoreContext } from "./SegmentsContext.ts"
+
+/** What was recovered and not yet asked for. */
+export interface Recovering {
+  readonly streams: Map<number, RecoveredStream>
+  readonly directories: Set<string>
+}
+
+/** A crash has come between the end of a replica's files and the note of it: what the WAL has of that log is no log. */
+export const completeDrops = (context: StoreContext, { streams, directories }: Recovering): void => {
+  for (const name of directories) {
+    const drop = dropOfDirectory(name)
+    const known = drop && streams.get(drop.stream)
+    if (drop === undefined || (known?.hostedAt ?? 0) >= drop.at) continue
+    streams.set(drop.stream, droppedStream(known?.promised ?? 0, drop.at))
+    // Without room for the note the directory is not swept, and tells the next start.
+    if (!noteDropped(context, drop.stream, drop.at)) directories.delete(name)
+  }
+}
+
+const droppedStream = (promised: number, at: number): RecoveredStream => {
+  const kept = new RecoveredStream()
+  kept.promised = promised
+  kept.hostedAt = at
+  kept.dropped = true
+  return kept
+}
+
+export const deleteStore = (
+  context: StoreContext,
+  stores: Map<number, PartitionStore>,
+  recovering: Recovering,
+  store: PartitionStore,
+  doomedName?: string
+): void => {
+  store.markDeleted()
+  stores.delete(store.stream)
+  context.uncleaned.delete(store)
+  const { segments, identity } = store
+  // The settler may have made it just now.
+  const hasDirectory = segments.directoryExists || context.disk.exists(segments.directory)
+  segments.abandon()
+  if (!hasDirectory) return
+  const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
+  // A node that starts may learn of the deletion before it sweeps what nobody has asked for.
+  recovering.directories.delete(name)
+  try {
+    removeDirectory(context, name, identity.settings().fileDeleteDelayMs, doomedName)
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    context.report(`The directory of a deleted topic stays until the next start. ${error.message}`)
+  }
+}
+
+export const dropStore = (
+  context: StoreContext,
+  stores: Map<number, PartitionStore>,
+  recovering: Recovering,
+  store: PartitionStore,
+  at: number
+): void => {
+  recovering.streams.set(store.stream, droppedStream(store.promised, at))
+  deleteStore(context, stores, recovering, store, droppedDirectoryName(store.stream, at))
+}
+
+export const dropRemains = (
+  context: StoreContext,
+  { streams, directories }: Recovering,
+  { topic, partition, topicId, stream }: Omit<PartitionIdentity, "settings">,
+  at: number
+): void => {
+  const name = partitionDirectoryName(topic, partition, topicId)
+  const known = streams.get(stream)
+  if (!directories.has(name) && (known === undefined || known.dropped)) return
+  // Without room for the note the next start tries again.
+  if ((known?.hostedAt ?? 0) > at || !noteDropped(context, stream, at)) return
+  streams.set(stream, droppedStream(known?.promised ?? 0, at))
+  if (directories.delete(name)) removeDirectory(context, name, 0, droppedDirectoryName(stream, at))
+}
+
+export const noteDropped = (context: StoreContext, stream: number, at: number): boolean => {
+  const { wal } = context
+  const address = wal.reserve(FrameKind.Hosted, stream, DROPPED_FRAME_BYTES, 0)
+  if (address < 0) return false
+  writeDroppedFrame(wal.chunkAt(address), wal.placeAt(address), at)
+  context.controlWritten(address)
+  return true
+}
+
+export const removeDirectory = (
+  { disk, directory, removals }: StoreContext,
+  name: string,
+  delayMs: number,
+  doomedName = deletedDirectoryName(name)
+): void => {
+  let doomed = disk.join(directory, doomedName)
+  // A replica that comes and goes may leave a second directory while the first one waits.
+  for (let n = 2; disk.exists(doomed); n++) doomed = disk.join(directory, deletedDirectoryName(`${name}.${n}`))
+  disk.rename(disk.join(directory, name), doomed)
+  removals.later(doomed, delayMs)
+}
+
+export const sweepOrphans = (
+  context: StoreContext,
+  recovering: Recovering,
+  isKnown: (topicId: string) => boolean
+): number => {
+  let removed = 0
+  for (const name of recovering.directories) {
+    const isOurs = name.endsWith(DELETED_SUFFIX)
+    const topicId = topicIdOfDirectory(name)
+    // A name that we did not make is left alone.
+    if (!isOurs && (topicId === undefined || isKnown(topicId))) continue
+    if (isOurs) context.removals.later(context.disk.join(context.directory, name), 0)
+    else removeDirectory(context, name, 0)
+    removed++
+  }
+  for (const [stream, { dropped }] of recovering.streams) if (!dropped) recovering.streams.delete(stream)
+  recovering.directories.clear()
+  return removed
+}
