@@ -1,10 +1,14 @@
-/** Replicas that are added under a throttle. */
+/** Replicas that are added under a throttle, and those that leave. */
 import { INTAKE_RATE, MOVE_RATE } from "@chronik-effect/core/config/MoveRate.ts"
+import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import { alterConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
-import { Effect } from "effect"
+import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import * as SnapshotFile from "@chronik-effect/server/metadata/SnapshotFile.ts"
+import { Context, Effect } from "effect"
 import type { Play, Scene } from "./Scene.ts"
 
 const TOPIC = "t"
@@ -91,9 +95,34 @@ const counted = (scene: Scene): void => {
   scene.until("it catches up", () => endAt(scene, other) === 2)
 }
 
+/** A node starts from a snapshot of the metadata that has no word of its replica. */
+const remains = (scene: Scene): void => {
+  const { leader, other } = makeTopic(scene, 3)
+  write(scene, 12)
+  const node = scene.cluster.node(other)
+  const { directory } = scene.partition(other, TOPIC)!.store.segments
+  scene.until("it has files", () => node.disk.service.exists(directory))
+  scene.pass(1_000)
+  node.crash("killed")
+  const third = scene.othersThan(other).find((one) => one !== leader)!
+  scene.ask("the move", (kafka) => reassign(kafka, TOPIC, [0], [leader, third]))
+  const store = Context.get(scene.cluster.node(leader).services!, MetadataStore)
+  scene.until("it is moved", () => store.image().topic(TOPIC)!.partitions[0]!.replicas.length === 2)
+  // As after a crash that kept the node's own snapshot, and neither the note nor the directory's new name.
+  const image = store.image()
+  const { term, configuration } = Context.get(scene.cluster.node(leader).services!, MetadataLog).quorum()
+  node.disk.later = (_, done) => done()
+  const snapshot = { endOffset: image.offset, term, configuration, payload: encodeSnapshot(image) }
+  Effect.runSync(SnapshotFile.make(node.disk.service, "/data/metadata").save(snapshot))
+  node.start()
+  scene.until("it serves", () => scene.cluster.serves)
+  scene.must("its files are gone", !node.disk.service.exists(directory))
+}
+
 export const MOVE_SCENES: ReadonlyArray<Play> = [
   { name: "a move keeps to its throttle", nodes: 3, play: paced },
   { name: "moves from two nodes share the throttle of the one that receives", nodes: 3, play: shared },
   { name: "a move goes on when its throttle is lifted", nodes: 3, play: lifted },
-  { name: "a replica that counts is not throttled", nodes: 3, play: counted }
+  { name: "a replica that counts is not throttled", nodes: 3, play: counted },
+  { name: "a start removes what is left of a replica that has moved away", nodes: 3, play: remains }
 ]

@@ -91,8 +91,12 @@ export const dropRemains = (
   const name = partitionDirectoryName(topic, partition, topicId)
   const known = streams.get(stream)
   if (!directories.has(name) && (known === undefined || known.dropped)) return
-  // Without room for the note the next start tries again.
-  if ((known?.hostedAt ?? 0) > at || !noteDropped(context, stream, at)) return
+  if ((known?.hostedAt ?? 0) > at) return
+  if (!noteDropped(context, stream, at)) {
+    return context.warn(
+      `What is left here of ${topic}-${partition} stays until the next start: the write-ahead log has no room to note that this node holds it no longer.`
+    )
+  }
   streams.set(stream, droppedStream(known?.promised ?? 0, at))
   if (directories.delete(name)) removeDirectory(context, name, 0, droppedDirectoryName(stream, at))
 }

@@ -266,7 +266,8 @@ const makeContext = Effect.fnUntraced(function* (
     producerBudget: new ProducerBudget(Math.floor((options.producerBytesMax ?? PRODUCER_BYTES_MAX) / PRODUCER_BYTES)),
     nextNumber: () => ++number,
     removals,
-    report: (sentence) => void runFork(Effect.logError(sentence))
+    report: (sentence) => void runFork(Effect.logError(sentence)),
+    warn: (sentence) => void runFork(Effect.logWarning(sentence))
   }
   return context
 })

@@ -70,4 +70,5 @@ export interface StoreContext {
   readonly nextNumber: () => number
   /** Something is wrong with data on disk that concerns one partition: goes into the log as an error. */
   readonly report: (sentence: string) => void
+  readonly warn: (sentence: string) => void
 }
