@@ -9,7 +9,7 @@ import {
 } from "@chronik-effect/server/storage/log/PartitionStoreSnapshots.ts"
 import { segmentName } from "@chronik-effect/server/storage/log/SegmentFile.ts"
 import { Effect } from "effect"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, vi } from "vitest"
 import { append, openStream, readAll, SETTINGS } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
 import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { seenIn } from "./LogComparison.ts"
@@ -129,6 +129,14 @@ class Replica {
   }
 }
 
+/** The replica is added again: its log has nothing of the former one, also after a checkpoint and a crash. */
+const expectNewLog = async (replica: Replica): Promise<void> => {
+  replica.store.noteHosted(3)
+  await replica.put(record("new"))
+  await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+  expect(await (await replica.crashed()).names()).toEqual(["new"])
+}
+
 describe("a replica that leaves the node", () => {
   it("has left after a crash that took the note of it, and not the end of its files", async () => {
     const replica = await Replica.on()
@@ -163,6 +171,36 @@ describe("a replica that leaves the node", () => {
       expect(await (await next.crashed()).names()).toEqual([])
     }
   )
+
+  it("leaves nothing to its next log after a crash that took the note of it, and not a checkpoint", async () => {
+    const replica = await Replica.on()
+    await replica.put(record("old"), record("older"))
+    replica.layers.stores.drop(replica.store, 2)
+    await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+    const next = await replica.crashed()
+    expect(await next.names()).toEqual([])
+    await expectNewLog(next)
+  })
+
+  it("leaves nothing to its next log where a start had no room to note it, and says so", async () => {
+    const replica = await Replica.on()
+    await replica.settled(record("old"), record("older"))
+    await replica.put(record("oldest"))
+    replica.store.notePromise(7)
+    await replica.put()
+    const disk = replica.disk.crash("lost", 1)
+    replica.process.abandon()
+    const process = new StorageProcess(disk)
+    const next = new Replica(disk, process, await process.start())
+    const { stores, wal } = next.layers
+    const said = vi.spyOn(stores.context, "warn").mockImplementation(() => {})
+    vi.spyOn(wal, "reserve").mockReturnValueOnce(-1)
+    stores.dropRemains(replica.store.identity, 2)
+    expect(said).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("until the next start"))
+    stores.sweep(() => true)
+    await expectNewLog(next)
+    expect(next.store.promised).toBe(7)
+  })
 
   it("loses no file of its next log to a removal that waited for the former one", async () => {
     const replica = await Replica.on()

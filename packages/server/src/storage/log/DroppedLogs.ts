@@ -4,8 +4,6 @@
  * A directory is renamed at once and removed later (`Removals`). Of a replica that has left the promise stays, and the metadata offset at
  * which it did: in the directory's new name, in a frame of the WAL, and in checkpoints. `PartitionStores` owns the maps that are changed here.
  */
-import { DROPPED_FRAME_BYTES, writeDroppedFrame } from "@chronik-effect/core/log/LogFrames.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
 import { DiskError } from "../../io/Disk.ts"
 import {
   DELETED_SUFFIX,
@@ -17,7 +15,7 @@ import {
 } from "./DirectoryName.ts"
 import { RecoveredStream } from "./LogRecovery.ts"
 import type { PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
-import type { StoreContext } from "./SegmentsContext.ts"
+import { noteDropped, type StoreContext } from "./SegmentsContext.ts"
 
 /** What was recovered and not yet asked for. */
 export interface Recovering {
@@ -92,22 +90,13 @@ export const dropRemains = (
   const known = streams.get(stream)
   if (!directories.has(name) && (known === undefined || known.dropped)) return
   if ((known?.hostedAt ?? 0) > at) return
+  streams.set(stream, droppedStream(known?.promised ?? 0, at))
   if (!noteDropped(context, stream, at)) {
     return context.warn(
       `What is left here of ${topic}-${partition} stays until the next start: the write-ahead log has no room to note that this node holds it no longer.`
     )
   }
-  streams.set(stream, droppedStream(known?.promised ?? 0, at))
   if (directories.delete(name)) removeDirectory(context, name, 0, droppedDirectoryName(stream, at))
-}
-
-export const noteDropped = (context: StoreContext, stream: number, at: number): boolean => {
-  const { wal } = context
-  const address = wal.reserve(FrameKind.Hosted, stream, DROPPED_FRAME_BYTES, 0)
-  if (address < 0) return false
-  writeDroppedFrame(wal.chunkAt(address), wal.placeAt(address), at)
-  context.controlWritten(address)
-  return true
 }
 
 export const removeDirectory = (

@@ -56,6 +56,7 @@ export const recoverStore = (
   })
   store.promised = recovered.promised
   store.hostedAt = recovered.hostedAt
+  store.followsDrop = recovered.dropped
   store.cleanedOffset = recovered.cleanedOffset
   store.deleteHorizonMillis = recovered.deleteHorizonMillis
   store.checkpointed(recovered)

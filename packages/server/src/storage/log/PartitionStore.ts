@@ -43,7 +43,7 @@ import { rewindSnapshots } from "./PartitionStoreSnapshots.ts"
 import { maxTimestampOf, offsetForTimestamp, type TimestampedOffset } from "./PartitionStoreTime.ts"
 import { NOT_PLACED, type PlacedBounds, place } from "./PlacedBatches.ts"
 import type { Segments } from "./Segments.ts"
-import type { StorageError, StoreContext } from "./SegmentsContext.ts"
+import { noteDropped, type StorageError, type StoreContext } from "./SegmentsContext.ts"
 
 export type { Lease } from "../../io/Slabs.ts"
 export { type ColdRead, Read } from "./PartitionStoreRead.ts"
@@ -94,6 +94,8 @@ export class PartitionStore {
   promised = 0
   /** The metadata offset at which this log began here. Older entries, applied again after a start, do not touch it. */
   hostedAt = 0
+  /** A former log ended at `hostedAt`, and the WAL may lack the note of that: the only one that hides frames from before a checkpoint. */
+  followsDrop = false
   /** Below it every key stands once. Known to be so at least: a crash may have forgotten the last pass. */
   cleanedOffset = 0
   /** When the first tombstone below `cleanedOffset` may go; Infinity: there is none. */
@@ -396,6 +398,8 @@ export class PartitionStore {
    */
   noteHosted(offset: number): boolean {
     if (this.#logEndOffset > 0 || this.epochs.size > 0) return true
+    if (this.followsDrop && !noteDropped(this.context, this.stream, this.hostedAt)) return false
+    this.followsDrop = false
     if (!this.#offsetFrame(FrameKind.Hosted, offset)) return false
     this.hostedAt = offset
     return true

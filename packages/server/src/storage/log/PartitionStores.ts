@@ -27,7 +27,6 @@ import {
   deleteStore,
   dropRemains,
   dropStore,
-  noteDropped,
   type Recovering,
   removeDirectory,
   sweepOrphans
@@ -41,7 +40,7 @@ import { SegmentFileBuffers } from "./SegmentFileBuffers.ts"
 import { OPEN_FILES_MAX, SegmentFileHandles } from "./SegmentFileHandles.ts"
 import { SegmentFileIndexes } from "./SegmentFileIndexes.ts"
 import { finishNow } from "./SegmentSwap.ts"
-import { StorageError, type StoreContext } from "./SegmentsContext.ts"
+import { noteDropped, StorageError, type StoreContext } from "./SegmentsContext.ts"
 
 export interface PartitionStoresOptions {
   readonly dataDir: string

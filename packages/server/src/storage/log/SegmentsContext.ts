@@ -2,8 +2,11 @@
  * What all partitions of a node share below `PartitionStore`: the WAL, the disk, open files, buffers, and the settler's
  * list of who has frames in which WAL segment. One object a node, made by `PartitionStores`.
  */
+
+import { DROPPED_FRAME_BYTES, writeDroppedFrame } from "@chronik-effect/core/log/LogFrames.ts"
 import type { ProducerBudget } from "@chronik-effect/core/log/ProducerState.ts"
 import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
+import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
 import { Data, type Queue } from "effect"
 import type { Disk } from "../../io/Disk.ts"
 import type { Wal } from "../wal/Wal.ts"
@@ -71,4 +74,14 @@ export interface StoreContext {
   /** Something is wrong with data on disk that concerns one partition: goes into the log as an error. */
   readonly report: (sentence: string) => void
   readonly warn: (sentence: string) => void
+}
+
+/** The log of a stream has ended here by the metadata entry that ends at `at`. False: no room, wait and try again. */
+export const noteDropped = (context: StoreContext, stream: number, at: number): boolean => {
+  const { wal } = context
+  const address = wal.reserve(FrameKind.Hosted, stream, DROPPED_FRAME_BYTES, 0)
+  if (address < 0) return false
+  writeDroppedFrame(wal.chunkAt(address), wal.placeAt(address), at)
+  context.controlWritten(address)
+  return true
 }

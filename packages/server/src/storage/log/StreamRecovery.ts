@@ -160,6 +160,8 @@ export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent |
       streams.set(stream, recovered)
     }
     const fresh = address >= checkpointAddress
+    // A checkpoint may know of a drop whose note has found no room.
+    if (!fresh && entries.get(stream)?.dropped) return
     if (kind === FrameKind.Batch) {
       const epoch = recovered.epochs.latestEpoch
       visitBatch(recovered, address, payload, at, length, fresh)
