@@ -202,6 +202,21 @@ describe("a replica that leaves the node", () => {
     expect(next.store.promised).toBe(7)
   })
 
+  it("puts nothing among the files of its next log by a write that had waited for room", async () => {
+    const replica = await Replica.on()
+    const large = () => record("old", {}, PLACED_BYTES_MIN)
+    await replica.put(large())
+    await replica.put(large())
+    const { store } = replica
+    replica.layers.stores.drop(store, 2)
+    const { directory } = replica.store.segments
+    expect(append(store, large())).toBeDefined()
+    saveGivenProducers(store)
+    expect(replica.disk.service.exists(directory)).toBe(false)
+    replica.layers.stores.noteDropped(1, 2)
+    await expectNewLog(replica)
+  })
+
   it("loses no file of its next log to a removal that waited for the former one", async () => {
     const replica = await Replica.on()
     await replica.settled(record("old"))

@@ -290,6 +290,7 @@ const writeNow = (store: PartitionStore, fromOffset?: number): string => {
  * nothing of it. Seldom enough for the caller's thread. Throws `DiskError`.
  */
 export const saveGivenProducers = (store: PartitionStore): void => {
+  if (store.segments.isAbandoned) return
   syncNewer(store.segments)
   saveProducers(store, GIVEN)
 }

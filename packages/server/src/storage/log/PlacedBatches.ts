@@ -129,7 +129,11 @@ const takenBytes = ({ index, context }: PartitionStore): number => {
 }
 
 const isFree = ({ segments, isSettling, identity }: PartitionStore): boolean =>
-  !isSettling && !segments.hasCuts && segments.unfinished.length === 0 && !identity.settings().compacts
+  !segments.isAbandoned &&
+  !isSettling &&
+  !segments.hasCuts &&
+  segments.unfinished.length === 0 &&
+  !identity.settings().compacts
 
 const isBounded = (store: PartitionStore): boolean => {
   const { context } = store
