@@ -89,7 +89,7 @@ export const SERVER_STATES: ReadonlyArray<string> = [
   ...prefixed(
     "fault.",
     "crash crashAll restart pause oneWay partition isolate bridge ring slowLink reset slowDisk figure8 muteLeader " +
-      "fullDisk brokenDisk clientReset clientCut clockSet"
+      "wipe fullDisk brokenDisk clientReset clientCut clockSet"
   )
 ]
 

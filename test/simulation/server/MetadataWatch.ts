@@ -31,6 +31,10 @@ export class MetadataWatch {
     )
   }
 
+  wiped(node: number): void {
+    this.#led.delete(node)
+  }
+
   look(node: number, image: MetadataImage): void {
     if (this.#last.get(node) === image) return
     this.#last.set(node, image)

@@ -56,6 +56,10 @@ export class ReplicaWatch {
     }
   }
 
+  wiped(node: number): void {
+    for (const key of this.#held.keys()) if (key.startsWith(`${node} `)) this.#held.delete(key)
+  }
+
   #begin(node: number, partition: Partition): Watched {
     const { stream } = partition
     const key = `${partition.topicId}/${partition.partition}`

@@ -2,6 +2,7 @@
  * Whether healed nodes have come to rest: everybody serves, everything that must be equal is equal, and nobody waits.
  */
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
+import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
@@ -41,7 +42,8 @@ export const restless = (nodes: ReadonlyArray<ServerNode>): string | undefined =
 const partitionRestless = (nodes: ReadonlyArray<Serving>, { topic, partition }: Place): string | undefined => {
   const image = Context.get(nodes[0]!.services, MetadataStore).image().topic(topic)?.partitions[partition]
   if (image === undefined) return "it is not there"
-  const { replicas, isr, leader, leaderEpoch } = image
+  const { replicas, isr, leader, leaderEpoch, target } = image
+  if (target.length > 0) return `it is on its way from ${replicas} to ${target}`
   if (leader < 0) return "nobody leads it"
   if (isr.length < replicas.length) return `only ${isr} of ${replicas} are in sync`
   const of = (node: number): Partition | undefined =>
@@ -74,6 +76,10 @@ const metadataRestless = (nodes: ReadonlyArray<Serving>): string | undefined => 
     if (store.pending() > 0) return `node ${nodes[i]!.node} has ${store.pending()} metadata commands that wait`
     if (store.image().offset !== offset) return `the metadata of node ${nodes[i]!.node} is not as far`
   }
+  const { brokers } = stores[0]!.image()
+  const members = Context.get(nodes[0]!.services, MetadataLog).shared?.configuration().voters ?? []
+  const lost = members.find(({ node, directoryId }) => brokers.get(node)?.directoryId !== directoryId)
+  if (lost !== undefined) return `the lost disk of node ${lost.node} is a voter`
   const first = encodeSnapshot(stores[0]!.image())
   for (const [i, store] of stores.entries()) {
     if (!sameBytes(encodeSnapshot(store.image()), first)) return `the metadata of node ${nodes[i]!.node} is different`

@@ -68,6 +68,8 @@ export class ServerCluster {
   readonly bootstrap: string
   /** Nodes that ended by themselves though their disks refused nothing. */
   readonly unexplained: Array<string> = []
+  /** Errors that nodes logged though their disks refused nothing: fibers that died, handlers that failed, damage that was found. */
+  readonly complaints: Array<string> = []
   readonly #disks: ReadonlyArray<MachineDisk>
   readonly #random
   #clients = 0
@@ -93,7 +95,10 @@ export class ServerCluster {
           disk: new SimulatedDisk(this.#random.uint32()),
           machineDisk: this.disk(node),
           clockRate: 1 + uniform(this.#random, -clockDrift, clockDrift),
-          onEnd: (reason) => this.#ended(node, reason)
+          onEnd: (reason) => this.#ended(node, reason),
+          onError: (sentence) => {
+            if (this.disk(node).refused === 0) this.complaints.push(`node ${node} logs an error: ${sentence}`)
+          }
         })
     )
   }
@@ -124,6 +129,11 @@ export class ServerCluster {
   /** Every node has started and takes part. */
   get serves(): boolean {
     return this.nodes.every((node) => node.services !== undefined)
+  }
+
+  /** Some node has lost its disk. */
+  get wiped(): boolean {
+    return this.nodes.some(({ wipes }) => wipes > 0)
   }
 
   start(): void {

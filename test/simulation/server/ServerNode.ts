@@ -22,7 +22,7 @@ import type { Partitions } from "@chronik-effect/server/replication/Partitions.t
 import { layerAlone } from "@chronik-effect/server/Standalone.ts"
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Cause, Context, Effect, Exit, type Fiber, Layer, Logger, Scope } from "effect"
-import type { Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
+import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import type { Kernel } from "../kernel/Kernel.ts"
 import type { MachineDisk } from "./MachineDisk.ts"
 import { SimProcess } from "./SimProcess.ts"
@@ -33,6 +33,9 @@ export const PEER_PORT = 9093
 const KIB = 1024
 /** Between two looks at whether the disk is done, after a stop. */
 const LAST_CALLS_MS = 1
+
+/** An empty directory counts its starts from the time of day, which must be later than for the one before it on any clock. */
+const REPLACED_MS = 3 * 3_600_000
 
 /** Small, so that short runs seal, settle and recycle segments. */
 const WAL = { chunkBytes: 64 * KIB, segmentChunks: 4, blockBytesMax: 16 * KIB, metadataReserveBytes: 8 * KIB }
@@ -51,6 +54,8 @@ export interface NodeParts {
   readonly machineDisk: MachineDisk
   /** It has ended by itself. */
   readonly onEnd: (reason: string) => void
+  /** It has logged an error. */
+  readonly onError: (sentence: string) => void
 }
 
 /** What a node is made of, as far as checkers look at it. */
@@ -63,6 +68,8 @@ export class ServerNode {
   /** Once it serves. */
   services: Context.Context<Services> | undefined
   lives = 0
+  /** Disks that it has lost. */
+  wipes = 0
   /** What it has logged as errors, in all lives. */
   readonly errors: Array<string> = []
   readonly #parts: NodeParts
@@ -89,6 +96,7 @@ export class ServerNode {
   start(): void {
     const { kernel, network, clockRate } = this.#parts
     const process = new SimProcess(kernel, { machine: this.node, random: this.#random.fork(), clockRate })
+    process.wallOffsetMs = this.wipes * REPLACED_MS
     const life = makeLife()
     const scope = Scope.makeUnsafe()
     this.lives++
@@ -133,7 +141,10 @@ export class ServerNode {
       placedBytesMin: PLACED_BYTES_MIN
     }
     const lines = Logger.make<unknown, void>(({ logLevel, message }) => {
-      if (logLevel === "Error") this.errors.push(String(message))
+      if (logLevel === "Error") {
+        this.errors.push(String(message))
+        this.#parts.onError(String(message))
+      }
       kernel.trace(node, () => `${logLevel}: ${Array.isArray(message) ? message.join(" ") : message}`)
     })
     const layerOf = (config: NodeConfigShape): Layer.Layer<Services, unknown, NodeConfig | LogLevels> =>
@@ -154,6 +165,12 @@ export class ServerNode {
   crash(loss: Loss): void {
     this.#parts.kernel.trace(this.node, () => `dies: ${loss}`)
     this.#drop(loss, loss === "killed")
+  }
+
+  /** While it is down: its next start finds an empty disk. */
+  wipe(): void {
+    this.wipes++
+    this.disk = new SimulatedDisk(this.#random.uint32())
   }
 
   #drop(loss: Loss, power: boolean): void {

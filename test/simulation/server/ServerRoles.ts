@@ -47,6 +47,12 @@ export class ServerRoles {
     }
   }
 
+  /** What the node knew has gone with its disk. */
+  wiped(node: number): void {
+    this.#watch.wiped(node)
+    this.#metadata.wiped(node)
+  }
+
   #seenOf(services: Context.Context<Services>): Seen {
     let seen = this.#seen.get(services)
     if (seen === undefined) {

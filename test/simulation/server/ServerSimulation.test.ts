@@ -56,5 +56,10 @@ describe("the same seed", () => {
 
 describe("seeds", () => {
   it.each(Array.from({ length: FIRST_SEEDS }, (_, i) => i + 1))("%i passes", (seed) => void pass({ seed, sets: [] }))
+  it("one passes in which a node loses its disk", () => {
+    const faults = ["faultEveryMs=1000", "crashWeight=0", "crashAllWeight=0", "wipeWeight=5", "wipesMax=1"]
+    const sets = ["voters=3", "replicationFactor=3", "reassignEveryMs=0", "bias=none", ...faults]
+    expect(pass({ seed: 1, sets }).coverage).toMatchObject({ "fault.wipe": 1 })
+  })
   it.each(kept)("$seed passes: $why", (job) => void pass(job))
 })

@@ -25,6 +25,7 @@ import { ServerCluster } from "./ServerCluster.ts"
 import { ServerFaults } from "./ServerFaults.ts"
 import type { Left } from "./ServerNode.ts"
 import { ServerRoles } from "./ServerRoles.ts"
+import { mayWipe } from "./ServerWiping.ts"
 import type { SimProcess } from "./SimProcess.ts"
 
 const REST_CHECK_MS = 50
@@ -82,10 +83,13 @@ class Run {
       start: (node) => cluster.node(node).start(),
       pause: (node) => cluster.node(node).process!.pause(),
       resume: (node) => cluster.node(node).process!.resume(),
-      wipe: () => {},
+      wipe: (node) => {
+        cluster.node(node).wipe()
+        this.#roles.wiped(node)
+      },
       disk: (node) => cluster.disk(node),
       network: cluster.network,
-      mayWipe: () => false
+      mayWipe: () => mayWipe(cluster)
     })
     this.#serverFaults = new ServerFaults(cluster, this.#faults)
     this.#clients = new ClientWorld(cluster, new RecordHistory(), new OffsetHistory(), new BankHistory())
@@ -191,13 +195,14 @@ class Run {
 
   #run(untilMs: number): void {
     const { eventsMax } = this.#kernel.options
-    const { unexplained } = this.#cluster
+    const { unexplained, complaints } = this.#cluster
     const end = this.#kernel.run(untilMs, eventsMax, () => {
       this.#roles.look()
-      return this.#broken === undefined && unexplained.length === 0 ? undefined : "stop"
+      return this.#broken === undefined && unexplained.length + complaints.length === 0 ? undefined : "stop"
     })
     if (this.#broken !== undefined) throw this.#broken
     if (unexplained.length > 0) throw new Violation("node-ended", unexplained[0]!)
+    if (complaints.length > 0) throw new Violation("error-logged", complaints[0]!)
     if (end === "events")
       throw new Violation("busy loop", `${eventsMax} events did not bring the world to ${untilMs} ms`)
   }

@@ -53,7 +53,27 @@ const LATECOMERS: Partial<Mutation> = {
   ]
 }
 
+/** One disk is lost, early enough for much to go wrong while it is filled. */
+const WIPED: Partial<Mutation> = {
+  sets: ["voters=3", "replicationFactor=3", "reassignEveryMs=0", "faultEveryMs=700", "wipeWeight=2", "wipesMax=1"]
+}
+
 export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
+  planted(
+    "a fiber dies and is started again, and no client notices",
+    "supervision",
+    "storage/cleaning/Retention.ts",
+    "  if (!hasLimits(store)) return false\n",
+    '  if (store.logEndOffset > 20) throw new Error("planted")\n'
+  ),
+  planted(
+    "a node with an empty disk begins a cluster of its own",
+    "empty disks",
+    "cluster/Formation.ts",
+    '_tag: holds ? "Holds" : "Empty",',
+    '_tag: "Empty",',
+    WIPED
+  ),
   planted(
     "a block counts as durable when it is written",
     "durability",

@@ -61,7 +61,7 @@ const deleteRecords: Act = (world, kafka, random) => {
 
 /** A fail-over must not bring them back: a majority has let go of them by now. While replicas come and go nobody can say who counts. */
 const checkDeleted = (world: ClientWorld, { topic, partition }: Place, offset: number): void => {
-  if (world.options.reassignEveryMs > 0) return
+  if (world.options.reassignEveryMs > 0 || world.cluster.wiped) return
   const holding = world.cluster.nodes.flatMap(({ node, services }) => {
     const found = services === undefined ? undefined : Context.get(services, Partitions).find(topic, partition)
     return found !== undefined && found.logStartOffset < offset ? [node] : []

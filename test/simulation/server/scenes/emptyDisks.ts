@@ -1,14 +1,10 @@
 /** Nodes that come back with an empty disk under their old id. */
 
-import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
-import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { FORMAT, writeNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { Context, Effect } from "effect"
-import { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
 import { restless } from "../ServerAtRest.ts"
 import type { Play, Scene } from "./Scene.ts"
 
@@ -25,12 +21,7 @@ const write = (scene: Scene): void => {
 const wipe = ({ cluster }: Scene, number: number): void => {
   const node = cluster.node(number)
   node.crash("killed")
-  node.disk = new SimulatedDisk(number)
-  // Formatted here: a node counts its first start from the time of day, which in a simulated process may be before the last one's.
-  const id = makeUuid(new Uint8Array(16).fill(number))
-  const file = { format: FORMAT, clusterId: id, nodeId: number, directoryId: id, incarnation: 2 ** 31 }
-  node.disk.service.makeDirectory("/data")
-  Effect.runSync(Effect.provideService(writeNodeFile("/data", file), Disk, node.disk.service))
+  node.wipe()
   node.start()
 }
 
