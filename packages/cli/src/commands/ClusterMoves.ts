@@ -1,6 +1,7 @@
 /**
  * `cluster rebalance | reassign`: who leads, and where replicas are, of any Kafka-compatible cluster.
  */
+import { findTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import * as ClusterAdmin from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import { factorProblem } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
 import * as Effect from "effect/Effect"
@@ -62,7 +63,7 @@ export async function reassign(parsed: Parsed): Promise<number> {
   )
   const refused = await withClient(parsed, (client) =>
     Effect.gen(function* () {
-      const { partitions } = yield* client.topic(topic)
+      const { partitions } = yield* findTopic(client, topic)
       const all = partitions.map(({ partitionIndex }) => partitionIndex)
       return yield* ClusterAdmin.reassign(client, topic, wanted.length === 0 ? all : wanted, replicas)
     })
@@ -75,7 +76,7 @@ async function resize(parsed: Parsed, topic: string, factor: number): Promise<nu
   if (parsed.flags.has("partition")) throw usage("--replication-factor is one for all partitions of a topic.")
   const { moves, refused } = await withClient(parsed, (client) =>
     Effect.gen(function* () {
-      yield* client.topic(topic)
+      yield* findTopic(client, topic)
       const problem = factorProblem(yield* ClusterAdmin.clusterStatus(client), topic, factor)
       if (problem !== undefined) return yield* Effect.fail(new CliFailure(problem, EXIT_FAILED))
       return yield* ClusterAdmin.spreadReplicas(client, { topic, factor })

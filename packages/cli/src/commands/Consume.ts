@@ -62,7 +62,7 @@ const look = (
     const offset = positions.get(partition)!
     const fetched = yield* client.atLeader(topic, partition, (connection) =>
       Effect.gen(function* () {
-        const { topicId } = yield* client.topic(topic)
+        const { topicId } = yield* client.placement(topic)
         return yield* fetchOnce(connection, {
           topic,
           topicId,
@@ -200,7 +200,7 @@ export async function consume(parsed: Parsed): Promise<number> {
     throw usage("--partition and --group exclude each other: a group gives its members their partitions.")
   await withClient(parsed, (client) =>
     Effect.gen(function* () {
-      const { partitions } = yield* client.topic(topic)
+      const { partitions } = yield* Admin.findTopic(client, topic)
       const numbers = partitions.map(({ partitionIndex }) => partitionIndex)
       if (only !== undefined && !numbers.includes(only)) {
         return yield* Effect.fail(usage(`Topic ${topic} has no partition ${only}: it has ${numbers.length}, from 0.`))

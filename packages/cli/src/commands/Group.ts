@@ -47,7 +47,7 @@ export async function describe(parsed: Parsed): Promise<number> {
       topic: position.topic,
       partition: position.partition,
       committed: position.committed ?? null,
-      end: position.end,
+      end: position.end ?? null,
       lag: lagOf(position) ?? null,
       member: position.member?.memberId ?? null
     }))
@@ -65,7 +65,7 @@ export async function describe(parsed: Parsed): Promise<number> {
     position.topic,
     String(position.partition),
     String(position.committed ?? "-"),
-    String(position.end),
+    String(position.end ?? "-"),
     String(lagOf(position) ?? "-"),
     position.member?.memberId ?? "-",
     position.member === undefined ? "-" : `${position.member.clientId} ${position.member.clientHost}`

@@ -85,21 +85,24 @@ export async function list(parsed: Parsed): Promise<number> {
 
 interface Described {
   readonly topic: TopicMetadata
-  readonly offsets: ReadonlyArray<{ readonly start: number; readonly end: number }>
+  /** Undefined for a partition without a leader. */
+  readonly offsets: ReadonlyArray<{ readonly start: number; readonly end: number } | undefined>
   readonly configs: ReadonlyArray<Admin.ConfigEntry>
 }
 
 const describeTopic = (client: KafkaClient, name: string): Effect.Effect<Described, ClientError> =>
   Effect.gen(function* () {
-    const topic = yield* client.topic(name, true)
+    const topic = yield* Admin.findTopic(client, name)
     const partitions = [...topic.partitions].sort((a, b) => a.partitionIndex - b.partitionIndex)
     const offsets = yield* Effect.forEach(
       partitions,
-      ({ partitionIndex }) =>
-        Effect.all({
-          start: Admin.listOffset(client, name, partitionIndex, Admin.EARLIEST),
-          end: Admin.listOffset(client, name, partitionIndex, Admin.LATEST)
-        }),
+      ({ partitionIndex, leaderId }) =>
+        leaderId < 0
+          ? Effect.succeed(undefined)
+          : Effect.all({
+              start: Admin.listOffset(client, name, partitionIndex, Admin.EARLIEST),
+              end: Admin.listOffset(client, name, partitionIndex, Admin.LATEST)
+            }),
       { concurrency: 16 }
     )
     return { topic: { ...topic, partitions }, offsets, configs: yield* Admin.topicConfigs(client, name) }
@@ -118,8 +121,8 @@ export async function describe(parsed: Parsed): Promise<number> {
       leaderEpoch: partition.leaderEpoch,
       replicas: partition.replicaNodes,
       isr: partition.isrNodes,
-      startOffset: offsets[i]!.start,
-      endOffset: offsets[i]!.end
+      startOffset: offsets[i]?.start ?? null,
+      endOffset: offsets[i]?.end ?? null
     }))
     const set = Object.fromEntries(own.map((config) => [config.name, config.value]))
     print(JSON.stringify({ name, topicId: topic.topicId, internal: topic.isInternal, partitions, configs: set }))
@@ -130,13 +133,13 @@ export async function describe(parsed: Parsed): Promise<number> {
   const titles = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END", "RECORDS"]
   const rows = topic.partitions.map((partition, i) => [
     String(partition.partitionIndex),
-    String(partition.leaderId),
+    partition.leaderId < 0 ? "none" : String(partition.leaderId),
     String(partition.leaderEpoch),
     partition.replicaNodes.join(","),
-    partition.isrNodes.join(","),
-    String(offsets[i]!.start),
-    String(offsets[i]!.end),
-    String(offsets[i]!.end - offsets[i]!.start)
+    partition.isrNodes.join(",") || "-",
+    String(offsets[i]?.start ?? "-"),
+    String(offsets[i]?.end ?? "-"),
+    offsets[i] === undefined ? "-" : String(offsets[i].end - offsets[i].start)
   ])
   print(
     renderTable(

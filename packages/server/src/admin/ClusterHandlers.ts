@@ -28,7 +28,7 @@ export const clusterHandlers = (kafka: OwnKafka) => ({
   }) =>
     kafka((client) =>
       Effect.gen(function* () {
-        const all = partitions ?? (yield* client.topic(topic, true)).partitions.map((one) => one.partitionIndex)
+        const all = partitions ?? (yield* client.placement(topic, true)).partitions.map((one) => one.partitionIndex)
         return yield* ClusterAdmin.reassign(client, topic, all, replicas)
       })
     ),

@@ -9,6 +9,8 @@ import { type OwnKafka, pageOf } from "./OwnKafka.ts"
 
 /** Groups whose lag is summed at once; each asks for the ends of its partitions. */
 const CONCURRENCY = 4
+/** As in Kafka's protocol. */
+const UNKNOWN_OFFSET = -1
 
 interface ResetAsked {
   readonly group: string
@@ -72,7 +74,7 @@ export const groupHandlers = (kafka: OwnKafka) => {
             topic: position.topic,
             partition: position.partition,
             committed: position.committed ?? null,
-            end: position.end,
+            end: position.end ?? UNKNOWN_OFFSET,
             lag: lagOf(position) ?? null,
             member: position.member?.memberId ?? null
           }))

@@ -27,7 +27,7 @@ export const memberHandlers = (kafka: OwnKafka) => ({
   SpreadReplicas: () => Effect.map(kafka(spreadReplicas), counted),
   SetReplicationFactor: Effect.fnUntraced(function* (asked: Rpc.Payload<typeof SetReplicationFactor>) {
     const { topic, replicationFactor: factor } = asked
-    yield* kafka((client) => client.topic(topic, true))
+    yield* kafka((client) => client.placement(topic, true))
     const problem = MemberAdmin.factorProblem(yield* kafka(clusterStatus), topic, factor)
     if (problem !== undefined) return yield* new InvalidInput({ message: problem })
     return counted(yield* kafka((client) => spreadReplicas(client, { topic, factor })))

@@ -90,7 +90,7 @@ const readTopic = (kafka: OwnKafka, asked: RecordsAsked) =>
   Effect.gen(function* () {
     const { topic, follow = false, valueBytesMax = VALUE_BYTES_MAX } = asked
     const client = yield* kafka.another
-    const known = (yield* client.topic(topic)).partitions.map((one) => one.partitionIndex)
+    const known = (yield* client.placement(topic)).partitions.map((one) => one.partitionIndex)
     const partitions = asked.partitions ?? known
     const unknown = partitions.find((partition) => !known.includes(partition))
     if (unknown !== undefined) {
@@ -162,7 +162,7 @@ export const recordHandlers = (kafka: OwnKafka) => ({
       Effect.gen(function* () {
         const { topic, records } = asked
         const now = yield* Clock.currentTimeMillis
-        const { length: count } = (yield* client.topic(topic)).partitions
+        const { length: count } = (yield* client.placement(topic)).partitions
         const free = now % count
         const placed = records.map((record, at) => {
           const input = toWrite(record, now)

@@ -42,7 +42,7 @@ export const transactionHandlers = (kafka: OwnKafka) => ({
   }),
   AbortTransaction: Effect.fnUntraced(function* ({ topic, partition, offset }: Rpc.Payload<typeof AbortTransaction>) {
     const place = `offset ${offset} of ${topic}-${partition}`
-    yield* kafka((client) => client.topic(topic, true))
+    yield* kafka((client) => client.placement(topic, true))
     const open = yield* kafka((client) => TransactionAdmin.openTransactions(client, topic, partition))
     const found = open.find(({ producer }) => producer.currentTxnStartOffset === offset)
     if (found === undefined) return yield* new NotFound({ message: `No open transaction begins at ${place}.` })

@@ -135,6 +135,13 @@ export const listTopics = (client: KafkaClient): Effect.Effect<ReadonlyArray<Top
     )
   )
 
+/** One topic as it is now, with or without leaders. A broker is waited for; a topic that does not exist is not. */
+export const findTopic = (client: KafkaClient, name: string): Effect.Effect<TopicMetadata, ClientError> =>
+  Effect.andThen(
+    client.atAny(() => client.metadata([name])),
+    client.placement(name)
+  )
+
 /** The configs of a topic that the broker knows. */
 export const topicConfigs = (
   client: KafkaClient,

@@ -164,7 +164,7 @@ export const readPartition = (
     while (offset < end) {
       const fetched = yield* client.atLeader(topic, partition, (connection) =>
         Effect.gen(function* () {
-          const { topicId } = yield* client.topic(topic)
+          const { topicId } = yield* client.placement(topic)
           const maxBytes = 4 * 1024 * 1024
           return yield* fetchOnce(connection, {
             topic,

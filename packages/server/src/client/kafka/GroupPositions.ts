@@ -18,7 +18,8 @@ const CONCURRENCY = 16
 
 export interface Position extends TopicPartition {
   readonly committed: number | undefined
-  readonly end: number
+  /** Undefined while the partition has no leader. */
+  readonly end: number | undefined
   readonly member: GroupMember | undefined
 }
 
@@ -42,9 +43,20 @@ export const groupPositions = (client: KafkaClient, groupId: string): Effect.Eff
         known.set(key, { topic, partition, committed: known.get(key)?.committed, member })
       }
     }
+    const names = [...new Set([...known.values()].map(({ topic }) => topic))]
+    const { topics } = yield* client.atAny(() => client.metadata(names))
+    const leaderless = new Set(
+      topics.flatMap(({ name, partitions }) =>
+        partitions.filter(({ leaderId }) => leaderId < 0).map(({ partitionIndex }) => `${name} ${partitionIndex}`)
+      )
+    )
+    const endOf = ({ topic, partition }: TopicPartition): Effect.Effect<number | undefined, ClientError> =>
+      leaderless.has(`${topic} ${partition}`)
+        ? Effect.succeed(undefined)
+        : Admin.listOffset(client, topic, partition, Admin.LATEST)
     const positions = yield* Effect.forEach(
       [...known.values()].sort(byPlace),
-      (one) => Effect.map(Admin.listOffset(client, one.topic, one.partition, Admin.LATEST), (end) => ({ ...one, end })),
+      (one) => Effect.map(endOf(one), (end) => ({ ...one, end })),
       { concurrency: CONCURRENCY }
     )
     return { group, positions }
@@ -54,7 +66,7 @@ const byPlace = (a: TopicPartition, b: TopicPartition): number =>
   a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
 
 export const lagOf = ({ committed, end }: Position): number | undefined =>
-  committed === undefined ? undefined : end - committed
+  committed === undefined || end === undefined ? undefined : end - committed
 
 export type ResetTarget =
   | { readonly _tag: "Earliest" }
@@ -116,7 +128,7 @@ export const planReset = (
       const wanted =
         partitions.length > 0
           ? partitions
-          : (yield* client.topic(name)).partitions.map(({ partitionIndex }) => partitionIndex)
+          : (yield* Admin.findTopic(client, name)).partitions.map(({ partitionIndex }) => partitionIndex)
       for (const partition of wanted) places.push({ topic: name, partition })
     }
     return yield* Effect.forEach(

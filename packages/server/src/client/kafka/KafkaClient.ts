@@ -225,8 +225,8 @@ export class KafkaClient {
     }
   }
 
-  /** One topic's metadata, from memory unless `fresh`. A topic or a partition without a leader is a retriable error. */
-  topic(name: string, fresh = false): Effect.Effect<TopicMetadata, ClientError> {
+  /** One topic's metadata, from memory unless `fresh`. Its partitions may be without a leader. */
+  placement(name: string, fresh = false): Effect.Effect<TopicMetadata, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const known = this.topics.get(name)
       if (known !== undefined && !fresh) return known
@@ -234,28 +234,30 @@ export class KafkaClient {
       const topic = answer.topics.find((found) => found.name === name)
       if (topic === undefined) return yield* brokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `Topic ${name}`)
       if (topic.errorCode !== ErrorCode.NONE) return yield* brokerError(topic.errorCode, `Topic ${name}`)
-      const leaderless = topic.partitions.find((partition) => partition.leaderId < 0)
-      if (leaderless !== undefined) {
-        this.topics.delete(name)
-        return yield* brokerError(ErrorCode.LEADER_NOT_AVAILABLE, `Partition ${leaderless.partitionIndex} of ${name}`)
-      }
       return topic
+    })
+  }
+
+  /** The same for who needs all of the topic: a partition without a leader is a retriable error. */
+  topic(name: string, fresh = false): Effect.Effect<TopicMetadata, ClientError> {
+    return Effect.flatMap(this.placement(name, fresh), (topic) => {
+      const leaderless = topic.partitions.find((partition) => partition.leaderId < 0)
+      if (leaderless === undefined) return Effect.succeed(topic)
+      this.topics.delete(name)
+      return Effect.fail(noLeader(name, leaderless))
     })
   }
 
   /** Where a partition's leader listens. */
   leaderAddress(name: string, partition: number, fresh = false): Effect.Effect<BrokerAddress, ClientError> {
     return Effect.gen({ self: this }, function* () {
-      const topic = yield* this.topic(name, fresh)
+      const topic = yield* this.placement(name, fresh)
       const found = topic.partitions.find((candidate) => candidate.partitionIndex === partition)
       if (found === undefined) {
         return yield* brokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `Partition ${partition} of ${name}`)
       }
       const broker = this.brokers.get(found.leaderId)
-      if (broker === undefined) {
-        return yield* brokerError(ErrorCode.LEADER_NOT_AVAILABLE, `Partition ${partition} of ${name}`)
-      }
-      return broker
+      return broker ?? (yield* noLeader(name, found))
     })
   }
 
@@ -335,6 +337,13 @@ export class KafkaClient {
     return this.retry(() => Effect.flatMap(this.any, call))
   }
 }
+
+const noLeader = (topic: string, { partitionIndex, replicaNodes }: PartitionMetadata): ClientError =>
+  brokerError(
+    ErrorCode.LEADER_NOT_AVAILABLE,
+    `Partition ${partitionIndex} of ${topic}`,
+    `none of its replicas (on ${replicaNodes.join(", ")}) leads; "cluster status" shows which nodes are gone`
+  )
 
 /** The broker that coordinates a group. The request of versions 0 to 3 has one key, the later ones a list. */
 const findCoordinator = Effect.fnUntraced(function* (

@@ -192,7 +192,7 @@ export const makeProducer = Effect.fnUntraced(function* (
       const batch = buildBatch(records, { ...codec, ...numbered })
       return client.atLeader(topic, partition, (connection) =>
         Effect.gen(function* () {
-          const { topicId } = yield* client.topic(topic)
+          const { topicId } = yield* client.placement(topic)
           const lane = yield* produceLane(connection, { topic, topicId, partition }, acks, client.timeoutMs)
           const appended = yield* lane.produce(batch)
           // Only now: a batch without an answer is sent again under the same number.

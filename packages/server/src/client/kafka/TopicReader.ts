@@ -70,7 +70,7 @@ export class TopicReader {
   /** What comes next of all `partitions`; nothing, when nothing came for a while. */
   round(partitions: ReadonlyArray<number>): Effect.Effect<ReadonlyArray<FoundRecord>, ClientError> {
     return Effect.gen({ self: this }, function* (this: TopicReader) {
-      const { topicId, partitions: known } = yield* this.#client.topic(this.#topic, this.#stale)
+      const { topicId, partitions: known } = yield* this.#client.placement(this.#topic, this.#stale)
       this.#stale = false
       const leaders = Map.groupBy(
         partitions,

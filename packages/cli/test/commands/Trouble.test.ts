@@ -1,0 +1,114 @@
+/**
+ * Commands against a cluster that is not whole: node 1 answers as the test says, node 2 is gone.
+ */
+import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
+import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
+import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
+import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
+import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
+import { AlterPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/45_AlterPartitionReassignments.ts"
+import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
+import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
+import { describe, expect, it } from "vitest"
+import { type Asked, startFakeBroker } from "../../../server/test/client/kafka/FakeBroker.ts"
+import { commandLine, rowsOf } from "./CommandLine.ts"
+
+const OFFERED = [
+  ...[ProduceApi, FetchApi, ListOffsetsApi, MetadataApi, DescribeGroupsApi, DescribeConfigsApi, DescribeLogDirsApi],
+  ...[AlterPartitionReassignmentsApi, ListPartitionReassignmentsApi, DescribeClusterApi]
+]
+  .map((api) => ({ api: api as { key: number }, minVersion: 0, maxVersion: Math.min(api.maxVersion, 12) }))
+  .concat([FindCoordinatorApi, OffsetFetchApi].map((api) => ({ api, minVersion: 0, maxVersion: 3 })))
+
+const LED = { partitionIndex: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }
+const LEADERLESS = { partitionIndex: 1, leaderId: -1, replicaNodes: [2], isrNodes: [] }
+
+/** `changed`: another answer than the usual one, where it gives one. */
+async function startCluster(changed: (asked: Asked, usual: object) => object | undefined = () => undefined) {
+  const broker = await startFakeBroker(OFFERED, (asked) => {
+    const usual = answers(broker.port)[asked.apiKey] ?? {}
+    const answer = changed(asked, usual) ?? usual
+    if (!asked.socket.destroyed) asked.reply(answer)
+  })
+  const bootstrap = `127.0.0.1:${broker.port}`
+  return {
+    ...broker,
+    bootstrap,
+    run: (...argv: Array<string>) => commandLine(...argv, "-b", bootstrap)
+  }
+}
+
+const answers = (port: number): Record<number, object> => {
+  const here = { nodeId: 1, host: "127.0.0.1", port }
+  const committed = [0, 1].map((partitionIndex) => ({ partitionIndex, committedOffset: 3 }))
+  return {
+    [MetadataApi.key]: { brokers: [here], controllerId: 1, topics: [{ name: "t", partitions: [LED, LEADERLESS] }] },
+    [ListOffsetsApi.key]: { topics: [{ name: "t", partitions: [{ partitionIndex: 0, offset: 5 }] }] },
+    [ProduceApi.key]: { responses: [{ name: "t", partitionResponses: [{ index: 0, baseOffset: 5 }] }] },
+    [DescribeConfigsApi.key]: { results: [{ configs: [] }] },
+    [FindCoordinatorApi.key]: here,
+    [DescribeGroupsApi.key]: { groups: [{ groupId: "g", groupState: "Empty" }] },
+    [OffsetFetchApi.key]: { topics: [{ name: "t", partitions: committed }] },
+    [DescribeClusterApi.key]: {
+      controllerId: 1,
+      brokers: [
+        { ...here, brokerId: 1 },
+        { ...here, brokerId: 2, port: 1, isFenced: true }
+      ]
+    }
+  }
+}
+
+describe("a partition without a leader", () => {
+  it("is shown by topic describe, beside the others", async () => {
+    await using cluster = await startCluster()
+    const { stdout, stderr } = await cluster.run("topic", "describe", "t")
+    expect(stderr).toBe("")
+    expect(rowsOf(stdout).slice(2)).toEqual([
+      ["0", "1", "-1", "1", "1", "5", "5", "0"],
+      ["1", "none", "-1", "2", "-", "-", "-", "-"]
+    ])
+  })
+
+  it("is shown by group describe, without a lag", async () => {
+    await using cluster = await startCluster()
+    const { stdout, stderr } = await cluster.run("group", "describe", "g", "--json")
+    expect(stderr).toBe("")
+    expect(JSON.parse(stdout).positions).toMatchObject([
+      { committed: 3, end: 5, lag: 2 },
+      { committed: 3, end: null, lag: null }
+    ])
+  })
+
+  it("keeps nobody from the other partitions, nor from moving it", async () => {
+    await using cluster = await startCluster()
+    const write = ["produce", "t", "--partition", "0", "--acks", "1", "--whole", "--file", import.meta.filename]
+    expect(await cluster.run(...write)).toMatchObject({ code: 0 })
+    expect(await cluster.run("consume", "t", "--partition", "0")).toMatchObject({ code: 0 })
+    expect(await cluster.run("cluster", "reassign", "t", "--replicas", "1")).toMatchObject({ code: 0 })
+  })
+
+  it("is waited for by who needs it, and named with its replicas", async () => {
+    await using cluster = await startCluster()
+    const { stderr } = await cluster.run("consume", "t", "--timeout", "1")
+    expect(stderr).toContain("Partition 1 of t")
+    expect(stderr).toContain("none of its replicas (on 2) leads")
+    expect(cluster.asked.filter(({ apiKey }) => apiKey === MetadataApi.key).length).toBeGreaterThan(1)
+  })
+})
+
+it.each([
+  ["topic", "describe", "t"],
+  ["consume", "t", "--partition", "0"],
+  ["cluster", "reassign", "t", "--replicas", "1"]
+])("%s %s asks again when its first connection breaks", async (...argv) => {
+  await using cluster = await startCluster(({ socket }) => {
+    if (cluster.asked.length === 1) socket.destroy()
+    return undefined
+  })
+  expect(await cluster.run(...argv)).toMatchObject({ code: 0 })
+})
