@@ -65,10 +65,13 @@ export async function reassign(parsed: Parsed): Promise<number> {
     Effect.gen(function* () {
       const { partitions } = yield* findTopic(client, topic)
       const all = partitions.map(({ partitionIndex }) => partitionIndex)
+      if (cancel && wanted.length === 0) return yield* ClusterAdmin.stopMoves(client, topic, all)
       return yield* ClusterAdmin.reassign(client, topic, wanted.length === 0 ? all : wanted, replicas)
     })
   )
-  return tell(parsed, refused, cancel ? `The moves of ${topic} are stopped.` : `${topic} moves to ${text}.`)
+  const what = wanted.length === 0 ? topic : wanted.map((partition) => `${topic}-${partition}`).join(", ")
+  const verb = wanted.length > 1 ? "move" : "moves"
+  return tell(parsed, refused, cancel ? `The moves of ${what} are stopped.` : `${what} ${verb} to ${text}.`)
 }
 
 /** As many replicas as asked for, on the nodes that have least; those that are there stay where they are. */

@@ -1,6 +1,7 @@
 /**
  * Commands against a cluster that is not whole: node 1 answers as the test says, node 2 is gone.
  */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -10,7 +11,10 @@ import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_Fi
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
-import { AlterPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/45_AlterPartitionReassignments.ts"
+import {
+  AlterPartitionReassignmentsApi,
+  type AlterPartitionReassignmentsRequest
+} from "@chronik-effect/core/protocol/messages/45_AlterPartitionReassignments.ts"
 import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { describe, expect, it } from "vitest"
@@ -111,4 +115,42 @@ it.each([
     return undefined
   })
   expect(await cluster.run(...argv)).toMatchObject({ code: 0 })
+})
+
+describe("a topic of which one partition moves", () => {
+  const moving = ({ apiKey, value }: Asked) => {
+    if (apiKey === ListPartitionReassignmentsApi.key) {
+      const partitions = [{ partitionIndex: 0, replicas: [1, 2], addingReplicas: [2], removingReplicas: [] }]
+      return { topics: [{ name: "t", partitions }] }
+    }
+    if (apiKey !== AlterPartitionReassignmentsApi.key) return undefined
+    const partitions = (value as AlterPartitionReassignmentsRequest).topics[0]!.partitions.map((one) => ({
+      partitionIndex: one.partitionIndex,
+      errorCode: one.replicas === null && one.partitionIndex > 0 ? ErrorCode.NO_REASSIGNMENT_IN_PROGRESS : 0
+    }))
+    return { responses: [{ name: "t", partitions }] }
+  }
+
+  it("is stopped without a complaint about the others, unless they are named", async () => {
+    await using cluster = await startCluster(moving)
+    const cancel = ["cluster", "reassign", "t", "--cancel"]
+    expect(await cluster.run(...cancel)).toMatchObject({ code: 0, stdout: "The moves of t are stopped.\n" })
+    expect(await cluster.run(...cancel, "--partition", "1")).toMatchObject({ code: 1 })
+  })
+
+  it("says that this one does not get another number of replicas", async () => {
+    await using cluster = await startCluster((asked, usual) => {
+      if (asked.apiKey !== MetadataApi.key) return moving(asked)
+      return { ...usual, topics: [{ name: "t", partitions: [{ ...LED, replicaNodes: [1, 2] }, LEADERLESS] }] }
+    })
+    const { code, stdout } = await cluster.run("cluster", "reassign", "t", "--replication-factor", "1")
+    expect(stdout).toContain("t-0  It is on its way to 2 replicas")
+    expect(code).toBe(1)
+  })
+
+  it("names the partition that is sent elsewhere", async () => {
+    await using cluster = await startCluster(moving)
+    const { stdout } = await cluster.run("cluster", "reassign", "t", "--partition", "0", "--replicas", "1")
+    expect(stdout).toBe("t-0 moves to 1.\n")
+  })
 })

@@ -29,6 +29,7 @@ export const clusterHandlers = (kafka: OwnKafka) => ({
     kafka((client) =>
       Effect.gen(function* () {
         const all = partitions ?? (yield* client.placement(topic, true)).partitions.map((one) => one.partitionIndex)
+        if (replicas === null && partitions === undefined) return yield* ClusterAdmin.stopMoves(client, topic, all)
         return yield* ClusterAdmin.reassign(client, topic, all, replicas)
       })
     ),

@@ -224,11 +224,24 @@ export const reassign = (
 ): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
   reassignAll(client, [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex, replicas })) }])
 
+/** Stops those of the partitions that move: that the others do not is no refusal. */
+export const stopMoves = (
+  client: KafkaClient,
+  topic: string,
+  partitions: ReadonlyArray<number>
+): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
+  reassignAll(
+    client,
+    [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex, replicas: null })) }],
+    ErrorCode.NO_REASSIGNMENT_IN_PROGRESS
+  )
+
 type AskedTopic = AlterPartitionReassignmentsRequest["topics"][number]
 
 const reassignAll = (
   client: KafkaClient,
-  topics: ReadonlyArray<AskedTopic>
+  topics: ReadonlyArray<AskedTopic>,
+  harmless: number = ErrorCode.NONE
 ): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
@@ -240,7 +253,7 @@ const reassignAll = (
       }
       return answer.responses.flatMap(({ name, partitions: told }) =>
         told
-          .filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
+          .filter(({ errorCode }) => errorCode !== ErrorCode.NONE && errorCode !== harmless)
           .map(({ partitionIndex, errorCode, errorMessage }) =>
             refusedOf(name, partitionIndex, errorCode, errorMessage)
           )
@@ -259,7 +272,7 @@ const MOVES_A_REQUEST = 500
 
 /**
  * Gives every node that lives its share of the replicas, or those of one topic another number of them. Partitions that move already are
- * left alone. Answered when the cluster has taken it up; the records follow.
+ * left alone, and refused where they are on their way to another number. Answered when the cluster has taken it up; the records follow.
  */
 export const spreadReplicas = (
   client: KafkaClient,
@@ -267,17 +280,30 @@ export const spreadReplicas = (
 ): Effect.Effect<Spreading, ClientError> =>
   Effect.gen(function* () {
     const { nodes, partitions, moves: underWay } = yield* clusterStatus(client)
-    const isMoving = ({ topic, partition }: PartitionStatus) =>
-      underWay?.some((move) => move.topic === topic && move.partition === partition) === true
-    const still = partitions.filter((one) => !isMoving(one) && (only === undefined || only.topic === one.topic))
+    const moveOf = ({ topic, partition }: PartitionStatus) =>
+      underWay?.find((move) => move.topic === topic && move.partition === partition)
+    const meant = partitions.filter(({ topic }) => only === undefined || only.topic === topic)
+    const still = meant.filter((one) => moveOf(one) === undefined)
     const live = nodes.filter(({ alive }) => alive)
     const moves = spread(live, still, only === undefined ? undefined : () => only.factor)
-    const refused: Array<Refused> = []
+    const refused = only === undefined ? [] : meant.flatMap((one) => missing(one, moveOf(one), only.factor))
     for (let from = 0; from < moves.length; from += MOVES_A_REQUEST) {
       refused.push(...(yield* reassignAll(client, byTopic(moves.slice(from, from + MOVES_A_REQUEST)))))
     }
     return { moves, refused }
   })
+
+/** A refusal, where a move under way ends with another number of replicas than `factor`. */
+const missing = (
+  { topic, partition, replicas }: PartitionStatus,
+  move: Move | undefined,
+  factor: number
+): Array<Refused> => {
+  const count = replicas.length - (move?.removing.length ?? 0)
+  if (move === undefined || count === factor) return []
+  const reason = `It is on its way to ${count} ${count === 1 ? "replica" : "replicas"}: ask again when that move has ended, or cancel it.`
+  return [{ topic, partition, reason }]
+}
 
 const byTopic = (moves: ReadonlyArray<PlacedPartition>): ReadonlyArray<AskedTopic> => {
   const topics = new Map<string, Array<AskedTopic["partitions"][number]>>()
