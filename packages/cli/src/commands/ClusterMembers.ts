@@ -9,6 +9,7 @@ import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClien
 import {
   describeQuorum,
   leadMetadata,
+  leavingProblem,
   removalProblem,
   setStanding
 } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
@@ -77,7 +78,7 @@ const shareOut = (client: KafkaClient) =>
 
 export async function removeNode(parsed: Parsed): Promise<number> {
   const node = nodeOf(parsed)
-  const isGone = await withClient(parsed, (client) =>
+  const { isGone, stuck } = await withClient(parsed, (client) =>
     Effect.gen(function* () {
       const problem = removalProblem(yield* clusterStatus(client), node, "--fewer-replicas")
       if (problem !== undefined && !switched(parsed, "fewer-replicas")) {
@@ -85,29 +86,34 @@ export async function removeNode(parsed: Parsed): Promise<number> {
       }
       yield* setStanding(client, node, "leaving")
       const look = Effect.all([clusterStatus(client), describeQuorum(client)])
-      return yield* until(client, look, ([{ nodes }, { voters, observers }]) => {
+      const isGone = yield* until(client, look, ([{ nodes }, { voters, observers }]) => {
         const takesPart = [...voters, ...observers].includes(node)
         return !takesPart && nodes.every((one) => one.node !== node)
       })
+      return { isGone, stuck: isGone ? undefined : leavingProblem(yield* clusterStatus(client), node) }
     })
   )
   return tell(parsed, node, isGone, [
     `Node ${node} has left the cluster, and its process ends.`,
-    `Node ${node} is leaving: what it has still moves to the others. "cluster status" shows how far it is.`
+    stuck ?? `Node ${node} is leaving: what it has still moves to the others. "cluster status" shows how far it is.`
   ])
 }
 
 export async function transferLeadership(parsed: Parsed): Promise<number> {
   const node = nodeOf(parsed)
-  const leads = await withClient(parsed, (client) =>
+  const outcome = await withClient(parsed, (client) =>
     Effect.gen(function* () {
+      const { nodes } = yield* clusterStatus(client)
+      if (nodes.some((one) => one.node === node && !one.alive)) return "gone"
       const [refused] = yield* leadMetadata(client, node)
       if (refused !== undefined) return yield* Effect.fail(new CliFailure(refused.reason, EXIT_FAILED))
-      return yield* until(client, describeQuorum(client), ({ leader }) => leader === node)
+      return (yield* until(client, describeQuorum(client), ({ leader }) => leader === node)) ? "leads" : "follows"
     })
   )
-  return tell(parsed, node, leads, [
+  return tell(parsed, node, outcome === "leads", [
     `Node ${node} is the controller.`,
-    `Node ${node} has not become the controller: another one may be quicker to answer. Ask again.`
+    outcome === "gone"
+      ? `Node ${node} is gone, and cannot be the controller: start it, or name another.`
+      : `Node ${node} has not become the controller: another one may be quicker to answer. Ask again.`
   ])
 }

@@ -37,13 +37,15 @@ const brokers = (client: KafkaClient, asked: ReadonlyArray<{ readonly host: stri
   Effect.gen(function* () {
     const metadata = yield* client.metadata(null)
     const findings: Array<Finding> = []
+    const answering: Array<number> = []
     for (const { nodeId, host, port } of metadata.brokers) {
       const reached = yield* Effect.result(Effect.scoped(client.dedicated({ host, port })))
+      if (reached._tag === "Success") answering.push(nodeId)
       const outside = asked.some((address) => !LOOPBACK.test(address.host)) && LOOPBACK.test(host)
       if (reached._tag === "Failure") {
         findings.push(
           problem(
-            `Clients are told to connect to broker ${nodeId} at ${host}:${port}, and nobody answers there from here (${reached.failure.message}) Start it with --advertised-addr and an address that its clients reach.`
+            `Clients are told to connect to broker ${nodeId} at ${host}:${port}, and nobody answers there from here (${reached.failure.message}) It is down, or has to be started with --advertised-addr and an address that its clients reach.`
           )
         )
       } else if (outside) {
@@ -73,14 +75,16 @@ const brokers = (client: KafkaClient, asked: ReadonlyArray<{ readonly host: stri
           warning(`Topic ${topic.name} has ${behind} partitions with replicas that lag behind or are down.`)
         )
     }
-    return findings
+    return { findings, answering }
   })
 
 const gigabytes = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)} GiB`
 
-const disks = (client: KafkaClient): Effect.Effect<ReadonlyArray<Finding>, ClientError> =>
+const disks = (client: KafkaClient, nodes: ReadonlyArray<number>): Effect.Effect<ReadonlyArray<Finding>, ClientError> =>
   Effect.map(
-    client.atEach((connection) => connection.request(DescribeLogDirsApi, { topics: null })),
+    Effect.forEach(nodes, (node) =>
+      client.atBroker(node, (connection) => connection.request(DescribeLogDirsApi, { topics: null }))
+    ),
     (answers) =>
       answers.flatMap(({ results }) =>
         results.flatMap(({ logDir, totalBytes, usableBytes }) => {
@@ -149,10 +153,11 @@ export async function doctor(parsed: Parsed): Promise<number> {
   const findings = await withClient({ ...parsed, flags }, (client) =>
     Effect.gen(function* () {
       yield* client.atAny(() => client.metadata([]))
+      const { findings, answering } = yield* brokers(client, asked)
       return [
         ok(`A broker answers at ${bootstrap}.`),
-        ...(yield* brokers(client, asked)),
-        ...(yield* disks(client)),
+        ...findings,
+        ...(yield* disks(client, answering)),
         ...(asked.some(({ host }) => LOOPBACK.test(host)) ? limits() : []),
         ...(switched(parsed, "write") ? yield* roundTrip(client) : [])
       ]

@@ -1,6 +1,7 @@
 /**
  * Commands against a cluster that is not whole: node 1 answers as the test says, node 2 is gone.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
@@ -11,11 +12,13 @@ import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_Fi
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
+import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import {
   AlterPartitionReassignmentsApi,
   type AlterPartitionReassignmentsRequest
 } from "@chronik-effect/core/protocol/messages/45_AlterPartitionReassignments.ts"
 import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
+import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { describe, expect, it } from "vitest"
 import { type Asked, startFakeBroker } from "../../../server/test/client/kafka/FakeBroker.ts"
@@ -23,7 +26,8 @@ import { commandLine, rowsOf } from "./CommandLine.ts"
 
 const OFFERED = [
   ...[ProduceApi, FetchApi, ListOffsetsApi, MetadataApi, DescribeGroupsApi, DescribeConfigsApi, DescribeLogDirsApi],
-  ...[AlterPartitionReassignmentsApi, ListPartitionReassignmentsApi, DescribeClusterApi]
+  ...[AlterPartitionReassignmentsApi, ListPartitionReassignmentsApi, DescribeClusterApi],
+  ...[IncrementalAlterConfigsApi, DescribeQuorumApi]
 ]
   .map((api) => ({ api: api as { key: number }, minVersion: 0, maxVersion: Math.min(api.maxVersion, 12) }))
   .concat([FindCoordinatorApi, OffsetFetchApi].map((api) => ({ api, minVersion: 0, maxVersion: 3 })))
@@ -54,6 +58,8 @@ const answers = (port: number): Record<number, object> => {
     [ListOffsetsApi.key]: { topics: [{ name: "t", partitions: [{ partitionIndex: 0, offset: 5 }] }] },
     [ProduceApi.key]: { responses: [{ name: "t", partitionResponses: [{ index: 0, baseOffset: 5 }] }] },
     [DescribeConfigsApi.key]: { results: [{ configs: [] }] },
+    [IncrementalAlterConfigsApi.key]: { responses: [{ errorCode: 0 }] },
+    [DescribeQuorumApi.key]: { topics: [{ partitions: [{ leaderId: 1 }] }] },
     [FindCoordinatorApi.key]: here,
     [DescribeGroupsApi.key]: { groups: [{ groupId: "g", groupState: "Empty" }] },
     [OffsetFetchApi.key]: { topics: [{ name: "t", partitions: committed }] },
@@ -152,5 +158,32 @@ describe("a topic of which one partition moves", () => {
     await using cluster = await startCluster(moving)
     const { stdout } = await cluster.run("cluster", "reassign", "t", "--partition", "0", "--replicas", "1")
     expect(stdout).toBe("t-0 moves to 1.\n")
+  })
+})
+
+describe("a node that is gone", () => {
+  it("is not asked to be the controller", async () => {
+    await using cluster = await startCluster()
+    const { code, stdout } = await cluster.run("cluster", "transfer-leadership", "2", "--json")
+    expect(JSON.parse(stdout)).toEqual({ node: 2, done: false, message: expect.stringContaining("Node 2 is gone") })
+    expect(code).toBe(1)
+  })
+
+  it("does not leave while it has the only replica of a partition, which is said", async () => {
+    await using cluster = await startCluster()
+    const { code, stdout } = await cluster.run("cluster", "remove-node", "2", "--timeout", "1")
+    expect(stdout).toContain("partitions of t have no leader to copy from")
+    expect(code).toBe(1)
+  })
+
+  it("is a finding of doctor while clients are still sent to it", async () => {
+    await using cluster = await startCluster(({ apiKey }, usual) => {
+      if (apiKey !== MetadataApi.key) return undefined
+      const { brokers } = usual as { brokers: Array<object> }
+      return { ...usual, brokers: [...brokers, { nodeId: 2, host: "127.0.0.1", port: 1 }] }
+    })
+    const { code, stdout } = await cluster.run("doctor")
+    expect(stdout).toMatch(/broker 2 at 127.0.0.1:1, and nobody answers.*It is down, or/)
+    expect(code).toBe(1)
   })
 })

@@ -144,7 +144,7 @@ export class KafkaClient {
         ? error
         : clientError(
             "advertised",
-            `The cluster answers, but tells clients to connect to ${broker.host}:${broker.port}, where this machine reaches nobody (${error.message.replace(/\.$/, "")}). Start that broker with --advertised-addr and an address that its clients reach.`
+            `The cluster answers, but tells clients to connect to ${broker.host}:${broker.port}, where this machine reaches nobody (${error.message.replace(/\.$/, "")}). That broker is down, or has to be started with --advertised-addr and an address that its clients reach.`
           )
     )
   }

@@ -37,6 +37,19 @@ export const setStanding = (
 
 const NAMED_MAX = 5
 
+const topicsOf = (partitions: ClusterStatus["partitions"]): string => {
+  const topics = [...new Set(partitions.map(({ topic }) => topic))]
+  const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more topics` : ""
+  return `${topics.slice(0, NAMED_MAX).join(", ")}${more}`
+}
+
+/** A sentence where a node that is leaving has replicas that nobody can copy. */
+export const leavingProblem = ({ partitions }: ClusterStatus, node: number): string | undefined => {
+  const stuck = partitions.filter(({ leader, replicas }) => leader < 0 && replicas.includes(node))
+  if (stuck.length === 0) return undefined
+  return `Node ${node} cannot leave yet: partitions of ${topicsOf(stuck)} have no leader to copy from. Start the nodes that have them; where their disks are lost, delete the topic, or give up records with unclean.leader.election.enable=true if another replica lives.`
+}
+
 /** A sentence where topics would go on with fewer replicas without the node. `anyway`: how one says that they may. */
 export const removalProblem = (
   { nodes, partitions }: ClusterStatus,
@@ -45,11 +58,8 @@ export const removalProblem = (
 ): string | undefined => {
   const left = nodes.filter((one) => one.node !== node && one.alive).length
   const narrow = partitions.filter(({ replicas }) => replicas.includes(node) && replicas.length > left)
-  const topics = [...new Set(narrow.map(({ topic }) => topic))]
-  if (topics.length === 0) return undefined
-  const named = topics.slice(0, NAMED_MAX).join(", ")
-  const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more topics` : ""
-  return `Without node ${node} there are too few nodes for all replicas of ${named}${more}. Add a node first, or let them go on with a replica less: ${anyway}.`
+  if (narrow.length === 0) return undefined
+  return `Without node ${node} there are too few nodes for all replicas of ${topicsOf(narrow)}. Add a node first, or let them go on with a replica less: ${anyway}.`
 }
 
 /** A sentence where these nodes cannot give a topic so many replicas. */
