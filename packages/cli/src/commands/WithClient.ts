@@ -15,6 +15,7 @@ import { accessOf } from "./ClientAccess.ts"
 
 const DEFAULT_BOOTSTRAP = "127.0.0.1:9092"
 const DEFAULT_TIMEOUT_SECONDS = "30"
+const PASS_OVER_MS = 2_000
 
 export function bootstrapOf(parsed: Parsed): string {
   // An empty variable is none.
@@ -47,7 +48,15 @@ export async function withClient<A>(
   const timeoutMs = timeoutOf(parsed)
   const onWaiting = (error: ClientError) =>
     process.stderr.write(`Waiting up to ${timeoutMs / 1_000} s (--timeout): ${error.message}\n`)
-  const options = { bootstrap, timeoutMs, clientId: "chronik-effect-cli", patient: true, onWaiting, ...access }
+  const options = {
+    bootstrap,
+    timeoutMs,
+    clientId: "chronik-effect-cli",
+    patient: true,
+    passOverMs: PASS_OVER_MS,
+    onWaiting,
+    ...access
+  }
   const exit = await Effect.runPromiseExit(Effect.scoped(Effect.flatMap(makeKafkaClient(options), program)), {
     signal: abort.signal
   })

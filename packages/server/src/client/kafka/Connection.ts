@@ -37,6 +37,8 @@ export interface ConnectionOptions {
   readonly clientId: string
   /** For connecting, and for each answer beyond the time that the request itself asks the broker to wait. */
   readonly timeoutMs: number
+  /** For connecting and for the first answer, where that is to be less than `timeoutMs`. */
+  readonly openMs?: number | undefined
   readonly maxFrameBytes?: number | undefined
   /** The bytes of an answer hold only until the next request: for one who reads much and keeps nothing. */
   readonly reuseFrames?: boolean | undefined
@@ -238,7 +240,7 @@ export class Connection {
       }
       const leftMs = oldest.deadlineMs - this.clock.currentTimeMillisUnsafe()
       if (leftMs > 0) yield* Effect.sleep(leftMs)
-      else this.close(clientError("timeout", `The broker ${this.address} did not answer in time.`))
+      else this.close(overdue(this))
     }
   })
 }
@@ -265,8 +267,9 @@ export const connect = Effect.fnUntraced(function* (
   }
   const closed = (reason: string) =>
     connection.close(clientError("closed", `The connection to ${connection.address} is closed: ${reason}.`))
+  const openMs = Math.min(options.openMs ?? options.timeoutMs, options.timeoutMs)
   const socket = yield* Effect.acquireRelease(
-    (options.connect ?? connectSocket)(options, { data, closed }).pipe(
+    (options.connect ?? connectSocket)({ ...options, timeoutMs: openMs }, { data, closed }).pipe(
       Effect.mapError((error) => clientError(kindOf(error), error.message))
     ),
     () => Effect.sync(() => closed("it was closed here"))
@@ -276,10 +279,20 @@ export const connect = Effect.fnUntraced(function* (
     { name: `client connection ${connection.address}`, part: "clients", restart: "never" },
     connection.watch
   )
-  connection.offered = yield* negotiate(connection)
+  const giveUp = () => {
+    const error = overdue(connection)
+    connection.close(error)
+    return Effect.fail(error)
+  }
+  connection.offered = yield* openMs < options.timeoutMs
+    ? Effect.timeoutOrElse(negotiate(connection), { duration: openMs, orElse: giveUp })
+    : negotiate(connection)
   if (options.login !== undefined) yield* logIn(connection, options.login)
   return connection
 })
+
+const overdue = ({ address }: Connection): ClientError =>
+  clientError("timeout", `The broker ${address} did not answer in time.`)
 
 const kindOf = ({ code, isAnswered }: ConnectFailed) =>
   code === "timeout" ? "timeout" : isAnswered ? "certificate" : "connect"

@@ -26,6 +26,8 @@ export interface KafkaClientOptions {
   readonly timeoutMs?: number | undefined
   /** Waits for a broker that is not there yet, as a script needs it that has just started one. */
   readonly patient?: boolean | undefined
+  /** Where any broker will do, one that says nothing for so long is left for the last. Absent: each has `timeoutMs`. */
+  readonly passOverMs?: number | undefined
   /** Where a broker is reached from here, for who knows better than what the cluster tells its clients. */
   readonly reach?: ((broker: BrokerAddress) => BrokerAddress) | undefined
   readonly login?: ClientLogin | undefined
@@ -44,6 +46,10 @@ export interface BrokerAddress {
 
 export type TopicMetadata = MetadataResponse["topics"][number]
 export type PartitionMetadata = TopicMetadata["partitions"][number]
+
+type Address = Pick<BrokerAddress, "host" | "port">
+
+const keyOf = ({ host, port }: Address): string => `${host}:${port}`
 
 const DEFAULT_PORT = 9092
 const DEFAULT_TIMEOUT_MS = 30_000
@@ -93,6 +99,9 @@ export class KafkaClient {
   readonly clientId: string
   private readonly bootstrap: ReadonlyArray<{ host: string; port: number }>
   private readonly patient: boolean
+  private readonly passOverMs: number | undefined
+  /** Addresses that were passed over, until they answer: a frozen process takes connections, a dead machine refuses none. */
+  private readonly silent = new Set<string>()
   private readonly reach: (broker: BrokerAddress) => BrokerAddress
   private readonly onWaiting: ((error: ClientError) => void) | undefined
   private readonly how: Pick<ConnectionOptions, "login" | "tls" | "connect">
@@ -117,6 +126,7 @@ export class KafkaClient {
     this.bootstrap = bootstrap
     this.how = { login: options.login, tls: options.tls, connect: options.connect }
     this.patient = options.patient ?? false
+    this.passOverMs = options.passOverMs
     this.reach = options.reach ?? ((broker) => broker)
     this.onWaiting = (error) => {
       if (this.told) return
@@ -152,31 +162,37 @@ export class KafkaClient {
   /** A connection of the caller's own, closed with the caller's scope. */
   dedicated(
     address: { readonly host: string; readonly port: number },
-    options: { readonly reuseFrames?: boolean } = {}
+    options: Pick<ConnectionOptions, "reuseFrames" | "openMs"> = {}
   ): Effect.Effect<Connection, ClientError, Scope.Scope> {
     const { host, port } = address
     return connect({ host, port, clientId: this.clientId, timeoutMs: this.timeoutMs, ...this.how, ...options })
   }
 
-  private shared(address: { readonly host: string; readonly port: number }): Effect.Effect<Connection, ClientError> {
-    const key = `${address.host}:${address.port}`
+  private shared(address: Address, openMs?: number): Effect.Effect<Connection, ClientError> {
+    const key = keyOf(address)
     return Effect.suspend(() => {
       const open = this.connections.get(key)
       if (open?.isOpen === true) return Effect.succeed(open)
-      return this.connecting.withPermits(1)(this.openShared(key, address))
+      return this.connecting.withPermits(1)(this.openShared(key, address, openMs))
     })
   }
 
   private openShared(
     key: string,
-    address: { readonly host: string; readonly port: number }
+    address: Address,
+    openMs: number | undefined
   ): Effect.Effect<Connection, ClientError> {
     return Effect.suspend(() => {
       const open = this.connections.get(key)
       if (open?.isOpen === true) return Effect.succeed(open)
-      return this.dedicated(address).pipe(
+      return this.dedicated(address, { openMs }).pipe(
         Scope.provide(this.scope),
-        Effect.tap((connection) => Effect.sync(() => this.connections.set(key, connection)))
+        Effect.tap((connection) =>
+          Effect.sync(() => {
+            this.connections.set(key, connection)
+            this.silent.delete(key)
+          })
+        )
       )
     })
   }
@@ -188,8 +204,17 @@ export class KafkaClient {
   readonly any: Effect.Effect<Connection, ClientError> = Effect.gen({ self: this }, function* () {
     let last = clientError("connect", "There is no broker to connect to.")
     const addresses = [...this.brokers.values(), ...this.bootstrap]
+    const openMs = addresses.length > 1 ? this.passOverMs : undefined
     for (let i = 0; i < addresses.length; i++) {
       const address = addresses[(i + this.failures) % addresses.length]!
+      if (this.silent.has(keyOf(address))) continue
+      const attempt = yield* Effect.result(this.shared(address, openMs))
+      if (attempt._tag === "Success") return attempt.success
+      last = attempt.failure
+      if (openMs !== undefined && last.kind === "timeout") this.silent.add(keyOf(address))
+    }
+    for (const [key, address] of new Map(addresses.map((one) => [keyOf(one), one]))) {
+      if (!this.silent.has(key)) continue
       const attempt = yield* Effect.result(this.shared(address))
       if (attempt._tag === "Success") return attempt.success
       last = attempt.failure

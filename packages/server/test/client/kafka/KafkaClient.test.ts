@@ -12,6 +12,7 @@ import { listOffset } from "../../../src/client/kafka/Admin.ts"
 import { readPartition } from "../../../src/client/kafka/Fetch.ts"
 import { type KafkaClient, makeKafkaClient, parseBootstrap } from "../../../src/client/kafka/KafkaClient.ts"
 import { makeProducer } from "../../../src/client/kafka/Produce.ts"
+import { type Connect, connectSocket } from "../../../src/io/NetClient.ts"
 import { type Asked, startFakeBroker } from "./FakeBroker.ts"
 
 const APIS = [ProduceApi, FetchApi, ListOffsetsApi, MetadataApi, InitProducerIdApi]
@@ -129,6 +130,20 @@ describe("KafkaClient", () => {
       150
     )
     expect(error).toMatchObject({ kind: "timeout" })
+  })
+
+  it("goes on to the next address while one says nothing, and does not begin with that one again", async () => {
+    await using broker = await startFakeBroker(OFFERED, ({ reply }) => reply({ brokers: [], topics: [] }))
+    let toFrozen = 0
+    const connect: Connect = (options, handlers) => {
+      if (options.host !== "frozen") return connectSocket(options, handlers)
+      toFrozen++
+      return Effect.succeed({ write: () => {}, bufferedBytes: () => 0, close: () => {} })
+    }
+    const options = { bootstrap: `frozen:1,127.0.0.1:${broker.port}`, timeoutMs: 600_000, passOverMs: 500, connect }
+    const ask = (client: KafkaClient) => Effect.andThen(client.metadata([]), client.metadata([]))
+    await Effect.runPromise(Effect.scoped(Effect.flatMap(makeKafkaClient(options), ask)))
+    expect(toFrozen).toBe(1)
   })
 
   it("pipelines requests and matches answers in order", async () => {
