@@ -29,3 +29,14 @@ export const assignmentOf = (
       broker !== undefined && broker.incarnation === self.incarnation && partition.electedAt > broker.registeredAt
   }
 }
+
+/** A fence changes the in-sync sets of thousands of partitions, which is no news to their replicas. */
+export const isPlacedAlike = (a: PartitionImage, b: PartitionImage): boolean =>
+  a.leaderEpoch === b.leaderEpoch &&
+  a.configVersion === b.configVersion &&
+  a.replicas === b.replicas &&
+  a.directories === b.directories &&
+  a.adding === b.adding
+
+export const fencedIn = ({ brokers }: MetadataImage): ReadonlySet<number> =>
+  new Set([...brokers.values()].filter(({ fenced }) => fenced).map(({ nodeId }) => nodeId))

@@ -21,7 +21,7 @@ import type { ReplicaId, ReplicaMessage } from "../replication/Frame.ts"
 import type { Outbox, ReplicaEvent, ReplicaWrite } from "../replication/Output.ts"
 import type { Point } from "../replication/Point.ts"
 import { Replica } from "../replication/Replica.ts"
-import { assignmentOf } from "./Assignments.ts"
+import { assignmentOf, fencedIn, isPlacedAlike } from "./Assignments.ts"
 import { EarlyFrames } from "./EarlyFrames.ts"
 import { Flights } from "./Flights.ts"
 import { HostedReplica, type ReplicaShell } from "./HostedReplica.ts"
@@ -63,14 +63,6 @@ export const QUESTIONS_MAX = 256
 
 export const partitionKey = (topicId: string, partition: number): string => `${topicId}/${partition}`
 
-/** A fence changes the in-sync sets of thousands of partitions, which is no news to their replicas. */
-const isPlacedAlike = (a: PartitionImage, b: PartitionImage): boolean =>
-  a.leaderEpoch === b.leaderEpoch &&
-  a.configVersion === b.configVersion &&
-  a.replicas === b.replicas &&
-  a.directories === b.directories &&
-  a.adding === b.adding
-
 export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** By `partitionKey`. */
   readonly hosted = new Map<string, HostedReplica<D, S>>()
@@ -99,6 +91,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   readonly #timers: ReplicaTimers<D, S>
   readonly #telling = new Telling<HostedReplica<D, S>>(() => this.hosted.values())
   #image: MetadataImage
+  fenced: ReadonlySet<number>
 
   constructor(host: NodeHost, options: ReplicaOptions, ports: HostingPorts<D, S>, image: MetadataImage) {
     this.#host = host
@@ -106,6 +99,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#options = options
     this.#ports = ports
     this.#image = image
+    this.fenced = fencedIn(image)
     this.#timers = new ReplicaTimers(options)
     this.#early = new EarlyFrames(options.metadataWaitMs)
   }
@@ -138,6 +132,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   applied(image: MetadataImage, delta: MetadataDelta): void {
     const before = this.#image.brokers
     this.#image = image
+    if (delta.brokersChanged) this.fenced = fencedIn(image)
     for (const topic of delta.topicsDeleted) for (const p of topic.partitions) this.#drop(topic.topicId, p.partition)
     for (const topic of delta.topicsCreated) for (const p of topic.partitions) this.#place(topic, p, false)
     for (const { topic, from } of delta.partitionsAdded) {
@@ -161,6 +156,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** The image is another one altogether: the start, or a snapshot from the leader. */
   restored(image: MetadataImage): void {
     this.#image = image
+    this.fenced = fencedIn(image)
     for (const { replica } of [...this.hosted.values()]) {
       if (image.topicById(replica.topicId) === undefined) this.#drop(replica.topicId, replica.partition)
     }

@@ -104,8 +104,15 @@ export class Leader<D> {
   get lacksReplicas(): boolean {
     return this.#assignment.counted.length < this.#assignment.minInSync
   }
-  get lacksInSync(): boolean {
-    return this.isr.length < this.#assignment.minInSync
+
+  /** One on a fenced node is not in sync, though it has not been behind for `lagTimeMaxMs` yet. */
+  lacksInSync(fenced: ReadonlySet<number> | undefined): boolean {
+    const { isr } = this
+    let there = isr.length
+    if (fenced !== undefined && fenced.size > 0) {
+      for (const node of isr) if (node !== this.#seat.self.node && fenced.has(node)) there--
+    }
+    return there < this.#assignment.minInSync
   }
 
   /**

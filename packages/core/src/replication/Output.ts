@@ -89,6 +89,8 @@ export type ReplicaEvent =
   | { readonly _tag: "Sendable"; readonly peer: number }
 
 export interface Outbox<D> {
+  /** Nodes that the metadata has fenced. Asked for with an append, and told to no replica: there are thousands. */
+  readonly fenced?: ReadonlySet<number>
   write(replica: Replica<D>, sequence: number, write: ReplicaWrite<D>): void
   send(replica: Replica<D>, message: ReplicaMessage<D>): void
   event(replica: Replica<D>, event: ReplicaEvent): void

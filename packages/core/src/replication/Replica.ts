@@ -173,7 +173,7 @@ export class Replica<D> {
     const leader = this.#leader
     if (leader === undefined) return "not-leader"
     if (leader.parked) return "parked"
-    return requireInSync && leader.lacksInSync ? "not-enough-replicas" : undefined
+    return requireInSync && leader.lacksInSync(this.#outbox.fenced) ? "not-enough-replicas" : undefined
   }
   /** Oldest first. */
   get markers(): ReadonlyArray<Marker> {

@@ -62,8 +62,25 @@ const leaderIsSilent = (scene: Scene): void => {
   mustDescribe(scene, other!)
 }
 
+/** A record that is appended and never acknowledged is read all the same, once the node is back. */
+const tooFew = (scene: Scene): void => {
+  const configs = new Map([["min.insync.replicas", "3"]])
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1, replicationFactor: 3, configs }))
+  write(scene, 0)
+  const leader = scene.leaderOf(TOPIC)
+  const partition = scene.partition(leader, TOPIC)!
+  const away = scene.cluster.node(scene.othersThan(leader)[0]!)
+  away.crash("killed")
+  scene.until("Metadata names two in sync", () => partition.inSyncReplicas === 2)
+  scene.must("acks=all is refused before the append", partition.lacksReplicas)
+  away.start()
+  scene.until("it is taken again", () => !partition.lacksReplicas)
+  write(scene, 0)
+}
+
 export const FAILOVER_SCENES: ReadonlyArray<Play> = [
   { name: "a node that is back is sent what it lacks at once", play: returns },
   { name: "Metadata waits for the next controller and no longer", play: controllerDies },
-  { name: "Metadata of an old topic waits for none of its leaders", play: leaderIsSilent }
+  { name: "Metadata of an old topic waits for none of its leaders", play: leaderIsSilent },
+  { name: "a replica on a node that has died does not count for min.insync.replicas", play: tooFew }
 ].map((scene) => ({ ...scene, nodes: 3, sets: ["fsyncJitterMs=0"], broker: SHIPPED }))
