@@ -96,7 +96,13 @@ class Plan {
     }
     while (place.replicas.length > Math.max(factor, 1)) {
       const followers = place.replicas.slice(1)
-      const gone = followers.reduce((a, b) => (this.#weight(held, b) > this.#weight(held, a) ? b : a))
+      // One on a node that is away first: what is left must be a quorum.
+      const away = place.replicas.findLast((node) => !this.#nodes.includes(node))
+      const gone = away ?? followers.reduce((a, b) => (this.#weight(held, b) > this.#weight(held, a) ? b : a))
+      if (gone === place.replicas[0]) {
+        add(this.#led, gone, -1)
+        add(this.#led, followers[0]!, 1)
+      }
       place.replicas = place.replicas.filter((node) => node !== gone)
       this.#moved(held, gone, undefined)
     }

@@ -30,6 +30,15 @@ describe("spreading replicas", () => {
     expect(spread([], topic("a", 6, 3, 3))).toEqual([])
   })
 
+  it("takes the replicas of a node that is away first, where there are to be fewer", () => {
+    const before = topic("a", 3, 3, 3)
+    const placed = after(
+      before,
+      spread(nodes(2), before, () => 2)
+    )
+    expect(placed.map(({ replicas }) => replicas.toSorted())).toEqual(before.map(() => [1, 2]))
+  })
+
   it("gives a new node its share of each topic, and moves no more than that", () => {
     const before = [...topic("a", 8, 3, 3), ...topic("b", 8, 3, 3)]
     const placed = after(before, spread(nodes(4), before))
