@@ -116,6 +116,22 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
     }
   })
 
+  it("a member that comes back at another address than the others were told, and says why it waits", async () => {
+    const [port, old] = [await freePort(), await freePort()]
+    const other = await first(8, port, temporaryDirectory(), `9@127.0.0.1:${old}`)
+    const moved = await first(9, old, temporaryDirectory(), `8@127.0.0.1:${port}`)
+    try {
+      await Promise.all([other.start(), moved.start()])
+      await moved.end("SIGKILL")
+      const alone = new BrokerProcess(moved.port, moved.dataDir, ["--node-id", "9"])
+      await expect(alone.start()).rejects.toThrow("start it with --peer")
+      stranger = begin(await first(9, await freePort(), moved.dataDir, `8@127.0.0.1:${port}`))
+      await says(stranger, "This node reaches node 8, but is not reached from there")
+    } finally {
+      await Promise.all([other.dispose(), moved.dispose()])
+    }
+  })
+
   it("a node that nobody has added", async () => {
     stranger = begin(await node(4, "ours"))
     await Promise.all([

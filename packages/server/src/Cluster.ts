@@ -11,6 +11,7 @@ import { supervise } from "./actor/Supervisor.ts"
 import { NodeRefused, NodeRemoved, writeClusterFile } from "./cluster/ClusterFile.ts"
 import { ClusterHost } from "./cluster/ClusterHost.ts"
 import { Formation, SelfIdentity } from "./cluster/Formation.ts"
+import { explainLongStart } from "./cluster/LongStart.ts"
 import { NodeLife } from "./cluster/NodeLife.ts"
 import { makeOldLives } from "./cluster/OldLives.ts"
 import { layerLogging } from "./config/Logging.ts"
@@ -161,7 +162,7 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
       const ended = Effect.raceFirst(Effect.andThen(node.refused, refused), Effect.andThen(node.removed, removed))
       // A disk that fails now fails the start: nobody would ever hear of this node.
       const unwanted = yield* Effect.raceAllFirst([
-        Effect.as(node.registered, undefined),
+        Effect.as(explainLongStart(config, node.registered), undefined),
         ended,
         Effect.flatMap(failure, Effect.fail),
         Effect.flatMap(

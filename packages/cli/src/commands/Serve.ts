@@ -150,7 +150,7 @@ function untilStopped(config: NodeConfigValues, node: RunningNode, signals: Sign
     node.failed.then((reason) => {
       // A stop in order may end what watches for failures, too.
       if (stopping) return
-      failed(`The node failed and stops: ${reason}`)
+      failed(`The node has to stop: ${reason}`)
       stop(EXIT_FAILED)
     })
   })

@@ -258,9 +258,12 @@ const refuseOthers = (raft: Raft, self: Member): Effect.Effect<void, MetadataUnr
   const [voter] = voters
   if (voters.length === 1 && learners.length === 0 && sameMember(voter!, self)) return Effect.void
   const named = [...voters, ...learners].map(({ node, directoryId }) => `${node} (${directoryId})`).join(", ")
+  const advice = [...voters, ...learners].some((member) => sameMember(member, self))
+    ? "it is a node of a cluster, so start it with --peer for itself and the others"
+    : "put back the metadata folder that belongs here"
   return Effect.fail(
     new MetadataUnreadable({
-      message: `The metadata log belongs to ${named}, and this is ${self.node} (${self.directoryId}) on its own: put back the metadata folder that belongs here.`
+      message: `The metadata log belongs to ${named}, and this is ${self.node} (${self.directoryId}) on its own: ${advice}.`
     })
   )
 }
