@@ -14,8 +14,8 @@
  * **Votes** (rule 31) `keepVote` repeats the last Vote frame at the head of the WAL. It is called when a segment is sealed, while
  * the next one still has room, and answers whether a segment may be recycled.
  *
- * **Snapshots of a leader** replace the whole log: the file is saved first, and only then does anything that follows it get into
- * the WAL, behind a frame that cuts what was there before.
+ * **Snapshots of a leader** replace the whole log: its term becomes durable, then the file is saved, and only then does anything that
+ * follows it get into the WAL, behind a frame that cuts what was there before.
  *
  * It deliberately has no fiber, no clock and no socket, and knows nothing of what entries mean.
  */
@@ -294,7 +294,7 @@ export class RaftShell {
   /** Puts what waits into the WAL, in order, as far as there is room. */
   #write(): void {
     for (let write = this.#unwritten[0]; write !== undefined; write = this.#unwritten[0]) {
-      if (write.snapshot !== undefined && !this.#isSaved(write.snapshot)) return
+      if (write.snapshot !== undefined && !this.#isSaved(write, write.snapshot)) return
       const endAddress = this.#put(write)
       if (endAddress < 0) return this.#ports.stalled()
       this.#unwritten.shift()
@@ -305,9 +305,21 @@ export class RaftShell {
     }
   }
 
-  /** A snapshot of the first write that waits is durable; it begins to be saved when it is asked for first. */
-  #isSaved(snapshot: Snapshot): boolean {
+  /** A snapshot of the first write that waits is durable; it begins to be saved when its term is. */
+  #isSaved({ hardState, sequence }: Write, snapshot: Snapshot): boolean {
     if (this.#snapshotSaved !== undefined) return this.#snapshotSaved
+    // A start takes a snapshot of a later term than the last vote's for a sign that votes are lost.
+    if (hardState !== undefined && !this.#voteWritten) {
+      const endAddress = this.#putVote(hardState, sequence)
+      if (endAddress < 0) {
+        this.#ports.stalled()
+        return false
+      }
+      this.#voteWritten = true
+      // With it the writes before this one are durable, and no more.
+      this.#written.push({ sequence: sequence - 1, endAddress })
+    }
+    if (this.#written.length > 0) return false
     this.#snapshotSaved = false
     this.#ports.save(snapshot, () => {
       this.#snapshotSaved = true

@@ -338,3 +338,46 @@ describe("a snapshot", () => {
     expect(shell.headerAt(4)).toEqual({ term: 1, configuration: BOOTSTRAP })
   })
 })
+
+describe("a leader's snapshot", () => {
+  const LEADER = { node: 2, directoryId: "directory-2" }
+  const envelope = { from: LEADER, to: SELF, term: 3, round: 0 }
+  const chunk = {
+    _tag: "SnapshotChunk",
+    ...envelope,
+    snapshotIndex: 7,
+    snapshotTerm: 3,
+    configuration: { voters: [SELF, LEADER], learners: [] },
+    offset: 0,
+    totalBytes: 1,
+    bytes: payload(1)
+  } as const
+  const heartbeat = { _tag: "Append", ...envelope, previousIndex: 0, previousTerm: 0, entries: [], commit: 0 } as const
+
+  it.each([
+    ["comes with it", [chunk]],
+    ["came just before", [heartbeat, chunk]]
+  ])("is saved when the term that %s is durable", (_, messages) => {
+    const { shell, wal, raft, told } = makeShell()
+    for (const message of messages) shell.step(message)
+    expect([told, wal.found]).toEqual([[], ["vote 3"]])
+    wal.sync()
+    shell.durable()
+    expect([told[0], raft.persistedIndex]).toEqual(["saves 7", 0])
+    wal.sync()
+    shell.durable()
+    expect([raft.persistedIndex, shell.writesUnderWay]).toEqual([7, 0])
+  })
+
+  it("waits for room for its term", () => {
+    const { shell, wal, told } = makeShell()
+    wal.room = 0
+    shell.step(chunk)
+    expect(new Set(told)).toEqual(new Set(["stalled"]))
+    wal.room = 2
+    shell.resume()
+    wal.sync()
+    shell.durable()
+    expect(told).toContain("saves 7")
+  })
+})
