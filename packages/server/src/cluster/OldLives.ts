@@ -3,7 +3,8 @@
  * nothing that it says about the metadata log may count: not a vote, not an entry. Its registration is refused as soon as somebody leads,
  * and it ends; this is for the time until then.
  *
- * That a later start has been is known from its registration. One that is in this node's log is proof enough, committed or not.
+ * That a later start has been is known from its registration. One that is in this node's log is proof enough, committed or not, unless it
+ * is itself one that is refused.
  */
 import { decodeCommand, mayRegister } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { isOutdated } from "@chronik-effect/core/metadata/Incarnation.ts"
@@ -16,6 +17,10 @@ interface Life {
   readonly incarnation: number
 }
 
+/** The registration of `life` is refused behind that of `before`. */
+const isRefused = (life: Life, before: Life | undefined): boolean =>
+  before !== undefined && isOutdated(life.incarnation, before.incarnation)
+
 export const makeOldLives = (
   log: Pick<SharedLog, "takeFound">,
   image: () => MetadataImage
@@ -25,12 +30,15 @@ export const makeOldLives = (
     // Most are something else, and there may be many.
     if (!mayRegister(bytes)) continue
     const command = decodeCommand(bytes)
-    if (command._tag === "RegisterNode") found.set(command.nodeId, command)
+    if (command._tag !== "RegisterNode" || isRefused(command, found.get(command.nodeId))) continue
+    found.set(command.nodeId, command)
   }
   return ({ node, directoryId, incarnation }) => {
     if (incarnation === undefined) return false
     const proves = (life: Life | undefined) =>
       life?.directoryId === directoryId && isOutdated(incarnation, life.incarnation)
-    return proves(image().brokers.get(node)) || proves(found.get(node))
+    const registered = image().brokers.get(node)
+    const logged = found.get(node)
+    return proves(registered) || (logged !== undefined && !isRefused(logged, registered) && proves(logged))
   }
 }

@@ -41,6 +41,20 @@ describe("a node whose later start is known", () => {
     expect([SECOND, THIRD].map((incarnation) => isOld(lifeOf(incarnation)))).toEqual([true, false])
   })
 
+  it("is not made old by a registration that is refused", () => {
+    const [real, copy] = [SECOND, COPY_OF_SECOND].map((one) => encodeCommand(registration(one)))
+    const byLog = oldLives(emptyImage("cluster"), [real!, copy!])
+    const bySnapshot = oldLives(replay(emptyImage("cluster"), registration(SECOND), 0).image, [copy!])
+    for (const isOld of [byLog, bySnapshot]) {
+      expect([isOld(lifeOf(SECOND)), isOld(lifeOf(COPY_OF_SECOND))]).toEqual([false, true])
+    }
+  })
+
+  it("stays old when its own registration is the last in the log", () => {
+    const found = [THIRD, SECOND].map((one) => encodeCommand(registration(one)))
+    expect(oldLives(emptyImage("cluster"), found)(lifeOf(SECOND))).toBe(true)
+  })
+
   it("is another one with another disk, and is believed when it does not say", () => {
     const isOld = oldLives(replay(emptyImage("cluster"), registration(THIRD), 0).image)
     expect([isOld(lifeOf(SECOND, "new disk")), isOld(lifeOf(undefined))]).toEqual([false, false])
