@@ -29,7 +29,7 @@ export class ClusterFileRefused extends Data.TaggedError("ClusterFileRefused")<{
 /** The cluster does not take this process or its data directory. */
 export class NodeRefused extends Data.TaggedError("NodeRefused")<{ readonly directory: string }> {
   override get message() {
-    return `The cluster does not take this node: another process runs under its id, or ${this.directory} is an older copy. Stop the one that should not be there, and give this node an empty data directory.`
+    return `The cluster does not take this node: another process runs under its id, or ${this.directory} is an older copy. Stop the one that should not be there, and give this node an empty data directory. If it was empty, set this machine's clock right and empty it again: a directory must be made at a later time of day than the one that it replaces.`
   }
 }
 
