@@ -372,6 +372,7 @@ export class Controller {
 
   #review(tracked: Tracked): void {
     assert(!tracked.deleted, "a deleted partition is forgotten at once")
+    this.#evacuation.notice(tracked)
     this.#elections.review(tracked)
     const healthy = tracked.election === undefined && !this.#elections.leaderIsLost(tracked)
     this.#evacuation.review(tracked)

@@ -47,7 +47,8 @@ export class Evacuation {
     const { image, nowMs, partitions, dirty } = this.#work
     this.#followAbsences()
     this.#lookAgain()
-    const leaving = new Set([...image.brokers.keys()].filter((node) => isLeaving(image, node)))
+    const forgotten = [...this.#leaving].filter((node) => !image.brokers.has(node) && this.#isCountedOn(node))
+    const leaving = new Set([...image.brokers.keys(), ...forgotten].filter((node) => isLeaving(image, node)))
     const isNews = leaving.size !== this.#leaving.size || [...leaving].some((node) => !this.#leaving.has(node))
     this.#leaving = leaving
     this.#dueMs = leaving.size === 0 ? Number.POSITIVE_INFINITY : Math.min(this.#dueMs, nowMs)
@@ -69,6 +70,16 @@ export class Evacuation {
     for (const tracked of this.#waiting) if (!tracked.deleted) this.#work.dirty.add(tracked)
     this.#waiting.clear()
     this.#noted.clear()
+  }
+
+  /** Before anybody else looks at the partition: a command that was decided early may have placed it on a node that is forgotten. */
+  notice({ image: { replicas, target } }: Tracked): void {
+    const { image } = this.#work
+    const isMissed = (node: number) => !image.brokers.has(node) && !this.#leaving.has(node) && isLeaving(image, node)
+    const missed = [...replicas.filter(isMissed), ...target.filter(isMissed)]
+    if (missed.length === 0) return
+    this.#leaving = new Set([...this.#leaving, ...missed])
+    this.#dueMs = Math.min(this.#dueMs, this.#work.nowMs)
   }
 
   /** Before the reassignments look at the partition: they take up what is wanted here. */
@@ -119,6 +130,10 @@ export class Evacuation {
     this.#lookAgain()
     for (const nodeId of this.#leaving) {
       if (this.#isCountedOn(nodeId)) continue
+      if (!image.brokers.has(nodeId)) {
+        this.#leaving = new Set([...this.#leaving].filter((node) => node !== nodeId))
+        continue
+      }
       // First what keeps it from coming back, then it is forgotten. Either may be lost, and is said again.
       const isGone = standingOf(image, nodeId) === "gone"
       this.#work.proposeForNode(nodeId, isGone ? { _tag: "UnregisterNode", nodeId } : standingCommand(nodeId, "gone"))
