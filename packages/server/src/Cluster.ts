@@ -49,7 +49,7 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
   return Reaching.pipe(
     Layer.provideMerge(PeerSwitch.layer),
     Layer.provideMerge(dev === undefined ? Links : layerSevered(dev.isCut).pipe(Layer.provide(Links))),
-    Layer.provideMerge(SelfIdentity.layer)
+    Layer.provideMerge(SelfIdentity.layer(peers.map(({ node }) => node)))
   )
 }
 

@@ -28,6 +28,8 @@ export interface PeerClaims {
   readonly nonce: Uint8Array
   /** Of this process (`metadata/Incarnation`). The first release did not say it, so it is no part of the proof. */
   readonly incarnation?: number | undefined
+  /** The nodes that it waits for to begin a cluster, itself among them. No part of the proof either, for the same reason. */
+  readonly founders?: ReadonlyArray<number> | undefined
 }
 
 export type HandshakeMessage =
@@ -50,6 +52,9 @@ const packClaims = ({ version, node, directoryId, clusterId, holdsMetadata, nonc
   nonce
 ]
 
+const packUnproven = ({ incarnation, founders }: PeerClaims) =>
+  founders === undefined ? [incarnation] : [incarnation, founders]
+
 export const encodeHandshake = (message: HandshakeMessage): Uint8Array => {
   switch (message._tag) {
     case "Hello":
@@ -58,10 +63,10 @@ export const encodeHandshake = (message: HandshakeMessage): Uint8Array => {
         KINDS.indexOf(message.kind),
         message.to,
         ...packClaims(message.claims),
-        message.claims.incarnation
+        ...packUnproven(message.claims)
       ])
     case "Welcome":
-      return pack([2, message.proof, ...packClaims(message.claims), message.claims.incarnation])
+      return pack([2, message.proof, ...packClaims(message.claims), ...packUnproven(message.claims)])
     case "Proof":
       return pack([3, message.proof])
     case "Accepted":
@@ -87,7 +92,8 @@ const claimsOf = ([
   clusterId,
   holdsMetadata,
   nonce,
-  incarnation = null
+  incarnation = null,
+  founders = null
 ]: ReadonlyArray<unknown>): PeerClaims => {
   const random = bytes(nonce)
   if (random.length < NONCE_BYTES_MIN) malformed()
@@ -98,7 +104,8 @@ const claimsOf = ([
     clusterId: clusterId === null ? null : text(clusterId),
     holdsMetadata: flag(holdsMetadata),
     nonce: random,
-    ...(incarnation === null ? {} : { incarnation: int(incarnation) })
+    ...(incarnation === null ? {} : { incarnation: int(incarnation) }),
+    ...(founders === null ? {} : { founders: Array.isArray(founders) ? founders.map(int) : malformed() })
   }
 }
 

@@ -2,7 +2,8 @@
  * Which cluster this node belongs to, found out once: from its disk, by beginning one with the configured voters, or by joining one
  * that exists (`core/raft/Bootstrap` decides).
  *
- * The layer completes when that is known. A new node waits for the voters that have not answered yet, and says so.
+ * The layer completes when that is known. A new node waits for the voters that have not answered yet, and says so. A cluster begins only
+ * among nodes that were all told of the same ones: who was told of others waits until there is one to join.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { makeUuid, uuidToBytes } from "@chronik-effect/core/base/Uuid.ts"
@@ -29,14 +30,18 @@ export class SelfIdentity extends Context.Service<
   SelfIdentity,
   { current: PeerIdentity; readonly incarnation: number }
 >()("chronik/SelfIdentity") {
-  static readonly layer: Layer.Layer<SelfIdentity, never, NodeIdentity> = Layer.effect(
-    SelfIdentity,
-    Effect.gen(function* () {
-      const { nodeId: node, directoryId, incarnation: starts } = yield* NodeIdentity
-      const incarnation = incarnationOf(starts, new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1)))
-      return { incarnation, current: { node, directoryId, incarnation, clusterId: null, holdsMetadata: false } }
-    })
-  )
+  /** `voters`: node ids of the configuration. */
+  static readonly layer = (voters: ReadonlyArray<number>): Layer.Layer<SelfIdentity, never, NodeIdentity> =>
+    Layer.effect(
+      SelfIdentity,
+      Effect.gen(function* () {
+        const { nodeId: node, directoryId, incarnation: starts } = yield* NodeIdentity
+        const incarnation = incarnationOf(starts, new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1)))
+        const founders = voters.includes(node) ? voters : undefined
+        const current = { node, directoryId, incarnation, clusterId: null, holdsMetadata: false, founders }
+        return { incarnation, current }
+      })
+    )
 }
 
 export class Formation extends Context.Service<
@@ -91,7 +96,7 @@ const make = Effect.fnUntraced(function* (options: {
   const self: Member = { node: identity.nodeId, directoryId: identity.directoryId }
   const file = yield* readClusterFile(options.directory, identity.nodeId)
   const belong = (clusterId: string, voters: ReadonlyArray<Member>) => {
-    own.current = { ...own.current, clusterId, holdsMetadata: true }
+    own.current = { ...own.current, clusterId, holdsMetadata: true, founders: undefined }
     links.belong(clusterId)
     return Formation.of({ self, clusterId, bootstrap: { voters, learners: [] } })
   }
@@ -128,11 +133,14 @@ const refuseIfMissed = Effect.fnUntraced(function* (node: number) {
 /** Asks until there is an answer: a majority of the voters is not enough (rule 18). */
 const search = Effect.fnUntraced(function* (self: Member, configuredVoters: ReadonlyArray<number>) {
   const peers = yield* PeerSwitch
+  const links = yield* Peers
   const news = yield* Queue.sliding<void>(1)
   peers.greeted = () => void Queue.offerUnsafe(news, undefined)
   let said = ""
   while (true) {
-    const answers = new Map([...peers.identities].map(([node, peer]) => [node, answerOf(peer)] as const))
+    const heard = [...peers.identities.values()]
+    const apart = heard.filter((peer) => beginsAnother(peer, configuredVoters))
+    const answers = new Map(heard.filter((peer) => !apart.includes(peer)).map((peer) => [peer.node, answerOf(peer)]))
     const decision = decideBootstrap({ self, empty: true, configuredVoters, answers, explicit: false })
     if (decision._tag === "Bootstrap") {
       const { voters } = decision.configuration
@@ -142,17 +150,28 @@ const search = Effect.fnUntraced(function* (self: Member, configuredVoters: Read
       const clusterId = peers.identities.get(decision.node)?.clusterId
       if (clusterId != null) return { clusterId, voters: EMPTY_CONFIGURATION.voters }
     }
-    const missing = decision._tag === "Wait" ? decision.missing.join(", ") : ""
+    const sentence = waitsFor(decision._tag === "Wait" ? decision.missing : [], apart[0])
     const waited = yield* Effect.timeoutOption(Queue.take(news), PATIENCE_MS)
-    if (waited._tag === "Some" || missing === said) continue
-    said = missing
-    yield* Effect.logInfo(
-      missing === ""
-        ? "This node waits for a cluster that takes it in."
-        : `A new cluster begins when all of its nodes have answered; still missing: ${missing}.`
-    )
+    if (waited._tag === "Some") continue
+    for (const { node } of apart) links.greetAgain(node)
+    if (sentence !== said) yield* Effect.logInfo(sentence)
+    said = sentence
   }
 })
+
+/** It is empty, and yet no founder of this node's cluster: each would begin one of its own. */
+const beginsAnother = ({ founders }: PeerIdentity, voters: ReadonlyArray<number>): boolean =>
+  founders !== undefined &&
+  !(founders.every((node) => voters.includes(node)) && voters.every((node) => founders.includes(node)))
+
+const waitsFor = (missing: ReadonlyArray<number>, apart: PeerIdentity | undefined): string => {
+  if (apart !== undefined) {
+    return `Node ${apart.node} begins a cluster of the nodes ${apart.founders?.join(", ")}, and this node waits to join it. Nodes that are to begin one together need the same --peer list.`
+  }
+  return missing.length === 0
+    ? "This node waits for a cluster that takes it in."
+    : `A new cluster begins when all of its nodes have answered; still missing: ${missing.join(", ")}.`
+}
 
 const answerOf = ({ directoryId, holdsMetadata: holds }: PeerIdentity): BootstrapAnswer => ({
   _tag: holds ? "Holds" : "Empty",

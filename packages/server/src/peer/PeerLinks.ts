@@ -105,12 +105,21 @@ class PeerLinks {
   belong(clusterId: string): void {
     const isForeign = (peer: PeerIdentity | undefined) => peer?.clusterId != null && peer.clusterId !== clusterId
     const foreign = [...this.reached.values()].filter(({ standing }) => [...standing.values()].some(isForeign))
-    for (const { address } of foreign) {
+    this.#reopen(foreign)
+    for (const connection of this.accepted) if (isForeign(connection.peer)) connection.close()
+  }
+
+  greetAgain(peer: number): void {
+    const reached = this.reached.get(peer)
+    if (reached !== undefined) this.#reopen([reached])
+  }
+
+  #reopen(peers: ReadonlyArray<Reached>): void {
+    for (const { address } of peers) {
       this.reached.delete(address.node)
       this.#open(address)
     }
-    this.#leave(foreign)
-    for (const connection of this.accepted) if (isForeign(connection.peer)) connection.close()
+    this.#leave(peers)
   }
 
   /** Last: a connection that ends is told at once, and whoever hears of it may say anew who is to be reached. */
@@ -274,6 +283,7 @@ const make = (options: PeerLinksOptions) =>
       },
       reach: (peers) => links.reach(peers),
       belong: (clusterId) => links.belong(clusterId),
+      greetAgain: (peer) => links.greetAgain(peer),
       port: listening.port
     })
   })

@@ -26,6 +26,8 @@ export interface PeerIdentity {
   readonly holdsMetadata: boolean
   /** Of its process. Undefined: it does not say. */
   readonly incarnation?: number | undefined
+  /** The nodes that it waits for to begin a cluster, itself among them. Undefined: it begins none, or does not say. */
+  readonly founders?: ReadonlyArray<number> | undefined
 }
 
 /** Who takes what comes in: called synchronously, one call at a time. Must not throw. */
@@ -66,6 +68,8 @@ export class Peers extends Context.Service<
      * connections that begin now say so.
      */
     readonly belong: (clusterId: string) => void
+    /** Begins the connections to a peer anew: it says who it is only then. */
+    readonly greetAgain: (peer: number) => void
     /** Where this node listens for its peers. */
     readonly port: number
   }

@@ -40,6 +40,7 @@ const loop = Layer.effect(
       },
       reach: () => {},
       belong: () => {},
+      greetAgain: () => {},
       port: 0
     })
   })
