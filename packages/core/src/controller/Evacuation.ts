@@ -74,12 +74,15 @@ export class Evacuation {
 
   /** Before anybody else looks at the partition: a command that was decided early may have placed it on a node that is forgotten. */
   notice({ image: { replicas, target } }: Tracked): void {
-    const { image } = this.#work
-    const isMissed = (node: number) => !image.brokers.has(node) && !this.#leaving.has(node) && isLeaving(image, node)
-    const missed = [...replicas.filter(isMissed), ...target.filter(isMissed)]
-    if (missed.length === 0) return
-    this.#leaving = new Set([...this.#leaving, ...missed])
-    this.#dueMs = Math.min(this.#dueMs, this.#work.nowMs)
+    for (const node of replicas) this.#noticeNode(node)
+    for (const node of target) this.#noticeNode(node)
+  }
+
+  #noticeNode(node: number): void {
+    const { image, nowMs } = this.#work
+    if (image.brokers.has(node) || this.#leaving.has(node) || !isLeaving(image, node)) return
+    this.#leaving = new Set([...this.#leaving, node])
+    this.#dueMs = Math.min(this.#dueMs, nowMs)
   }
 
   /** Before the reassignments look at the partition: they take up what is wanted here. */
