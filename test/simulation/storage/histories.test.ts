@@ -182,6 +182,17 @@ describe("a replica that leaves the node", () => {
     await expectNewLog(next)
   })
 
+  it("leaves nothing to a next log that a checkpoint knows of before either is noted", async () => {
+    const replica = await Replica.on()
+    await replica.put(record("old"), record("older"))
+    replica.layers.stores.drop(replica.store, 2)
+    expect(replica.store.logEndOffset).toBe(0)
+    await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+    const next = await replica.crashed()
+    expect(await next.names()).toEqual([])
+    await expectNewLog(next)
+  })
+
   it("leaves nothing to its next log where a start had no room to note it, and says so", async () => {
     const replica = await Replica.on()
     await replica.settled(record("old"), record("older"))

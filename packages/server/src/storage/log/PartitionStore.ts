@@ -171,6 +171,10 @@ export class PartitionStore {
   get logEndOffset(): number {
     return this.#logEndOffset
   }
+  /** It has never had a record or an epoch. */
+  get isBlank(): boolean {
+    return this.#logEndOffset === 0 && this.epochs.size === 0
+  }
   /** Bytes of batches in files and WAL: DescribeLogDirs. */
   get sizeBytes(): number {
     let bytes = this.segments.bytes
@@ -397,7 +401,7 @@ export class PartitionStore {
    * restarts while it is being added, and may be counted by now.
    */
   noteHosted(offset: number): boolean {
-    if (this.#logEndOffset > 0 || this.epochs.size > 0) return true
+    if (!this.isBlank) return true
     if (this.followsDrop && !noteDropped(this.context, this.stream, this.hostedAt)) return false
     this.followsDrop = false
     if (!this.#offsetFrame(FrameKind.Hosted, offset)) return false

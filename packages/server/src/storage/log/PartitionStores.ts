@@ -363,7 +363,8 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     deleteHorizonMillis: store.deleteHorizonMillis,
     promised: store.promised,
     hostedAt: store.hostedAt,
-    dropped: false,
+    // Until the next log has repeated the note of the drop, only this hides the frames of the former one.
+    dropped: store.followsDrop && store.isBlank,
     epochs: store.epochs.toPairs()
   }
   if (!clean) return entry
