@@ -77,7 +77,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
 
   write(sequence: number, write: ReplicaWrite<Uint8Array>): void {
     const { writes } = this.#parts
-    if (write._tag !== "Batches" && write._tag !== "Bulk") return writes.put(this.#attempt(sequence, write))
+    if (write._tag !== "Batches" && write._tag !== "Bulk") return this.#put(sequence, write)
     const { batches } = write
     let taken = 0
     if (write._tag === "Batches" && !writes.isWaiting) {
@@ -85,7 +85,16 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       if (taken > 0 && batches[taken - 1]!.endOffset === write.endOffset) return
     }
     // The rest may have to wait, and its bytes are only lent.
-    writes.put(this.#attempt(sequence, { ...write, batches: ownedBatches(batches.slice(taken)) }))
+    this.#put(sequence, { ...write, batches: ownedBatches(batches.slice(taken)) })
+  }
+
+  /** Of a replica that leaves while it waits only a promise is written: behind a checkpoint, a start would take the rest for the next log. */
+  #put(sequence: number, write: ReplicaWrite<Uint8Array>): void {
+    const store = this.#store
+    const attempt = this.#attempt(sequence, write)
+    this.#parts.writes.put(() =>
+      store.deleted ? write._tag !== "Promise" || store.notePromise(write.epoch) : attempt()
+    )
   }
 
   /** What nearly every write is: batches that continue the log as it stands. Answers how many did so, and found room. */

@@ -120,6 +120,34 @@ describe("a replica's log", () => {
       )
     ))
 
+  it("leaves only its promise of what waited for room when it left", () =>
+    run(
+      Effect.scoped(
+        Effect.gen(function* () {
+          const disk = new DiskFaulty(3)
+          const world = yield* start(disk.service)
+          const { store, write, writes } = yield* replicaOn(world)
+          let hasRoom = false
+          writes.put(() => hasRoom)
+          write({ _tag: "Promise", epoch: 4 })
+          write({ _tag: "Marker", marker: { epoch: 4, offset: 0, unclean: false } })
+          write({ _tag: "Batches", batches: [batchAt(0, 2, 4)], endOffset: 2 })
+          world.stores.drop(store, 2)
+          yield* world.stores.checkpoint
+          hasRoom = true
+          yield* writes.written
+          yield* world.wal.flushed
+          // Before the note of the drop has found room, too.
+          const next = disk.crash(1)
+          yield* world.close
+          const again = yield* start(next.service)
+          const found = openStream(again, 1)
+          expect([found.logEndOffset, found.epochs.size, found.promised]).toEqual([0, 0, 4])
+          yield* again.close
+        })
+      )
+    ))
+
   it("remembers after a crash what producers had done before the place where it began anew", () =>
     run(
       Effect.scoped(
