@@ -77,8 +77,8 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   readonly #promised = new Map<string, number>()
   /** Metadata offsets at which logs of this process began or ended, where that is not what the disk said at the start. */
   readonly #since = new Map<string, number>()
-  /** Dropped in this process: what the disk held at the start is no longer theirs. */
-  readonly #dropped = new Set<string>()
+  /** Dropped in this process, with the number of their last write: what the disk held at the start is no longer theirs. */
+  readonly #dropped = new Map<string, number>()
   #events: Array<readonly [Replica<D>, ReplicaEvent, epoch: number]> = []
   readonly #sendable = new Map<number, Set<HostedReplica<D, S>>>()
   /** Peers that were sent nothing, and said nothing, since `disconnected`: each of their connections tells of its end. */
@@ -189,7 +189,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const key = partitionKey(topicId, partition.partition)
     const { shell, recovered } = this.#ports.open(topic, partition, this.#dropped.has(key))
     const promised = Math.max(recovered.promised, this.#promised.get(key) ?? 0)
-    const found = { ...recovered, promised }
+    const found = { ...recovered, promised, lastSequence: this.#dropped.get(key) ?? 0 }
     const replica = new Replica<D>(this.#self, topicId, partition.partition, found, this.#options, this)
     const hosted = new HostedReplica<D, S>(replica, shell)
     this.#add(hosted)
@@ -207,7 +207,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.touched(hosted)
     for (const peers of this.#sendable.values()) peers.delete(hosted)
     this.#promised.set(key, hosted.replica.promised)
-    this.#dropped.add(key)
+    this.#dropped.set(key, hosted.replica.nextSequence - 1)
     this.#since.set(key, this.#image.offset)
     hosted.shell.dropped()
     this.#ports.ended(topicId, partition, this.#image.offset)

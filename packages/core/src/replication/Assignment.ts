@@ -87,4 +87,6 @@ export interface RecoveredReplica {
   readonly logEndOffset: number
   readonly highWatermark: number
   readonly promised: number
+  /** Of the writes of a former life in this process: news of those may still come, and must not be taken for this one's. */
+  readonly lastSequence?: number
 }

@@ -45,7 +45,7 @@ export class ReplicaLog<D> {
     this.#notedHighWatermark = recovered.highWatermark
     this.#startBefore = recovered.logStartOffset
     this.#end = this.#endNow()
-    this.writes = new WriteSequence(this.end)
+    this.writes = new WriteSequence(this.end, recovered.lastSequence)
   }
 
   /** The newest epoch promised: enqueued, maybe not durable. It binds from the moment that it is enqueued (rule 9). */

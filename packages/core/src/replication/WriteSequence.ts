@@ -29,12 +29,15 @@ interface PendingWrite {
 }
 
 export class WriteSequence {
-  #last = 0
-  #durable = 0
+  #last: number
+  #durable: number
   #durablePosition: Point
   readonly #pending: Array<PendingWrite> = []
 
-  constructor(recovered: Point) {
+  /** Writes are numbered from beyond `last`. */
+  constructor(recovered: Point, last = 0) {
+    this.#last = last
+    this.#durable = last
     this.#durablePosition = recovered
   }
 

@@ -119,10 +119,49 @@ const remains = (scene: Scene): void => {
   scene.must("its files are gone", !node.disk.service.exists(directory))
 }
 
+/** A late frame is written behind the entries that remove the replica and add it again, before a slow disk lets those be applied. */
+const returned = (scene: Scene): void => {
+  const { cluster, controller } = scene
+  const [leader, late] = scene.othersThan(controller) as [number, number]
+  const stay = [leader, controller]
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, assignments: [[...stay, late]] }))
+  scene.leaderOf(TOPIC)
+  write(scene, 1)
+  const store = Context.get(cluster.node(controller).services!, MetadataStore)
+  const placed = () => store.image().topic(TOPIC)!.partitions[0]!
+  const former = scene.partition(late, TOPIC)!
+  scene.pass(200)
+  scene.part(leader, [late])
+  write(scene, 1)
+  const disk = cluster.disk(late)
+  disk.slowDown(1_000)
+  const { synced } = disk
+  // Two blocks are in flight then, and all that follows shares the third.
+  for (const name of ["a", "b"]) scene.ask(name, (kafka) => createTopic(kafka, { name, assignments: [[controller]] }))
+  scene.ask("the move", (kafka) => reassign(kafka, TOPIC, [0], stay))
+  scene.until("it is moved", () => placed().target.length === 0)
+  scene.ask("the move back", (kafka) => reassign(kafka, TOPIC, [0], [...stay, late]))
+  scene.until("the entries are on their way to the disk", () => disk.synced > synced)
+  scene.pass(20)
+  scene.part(leader, [late], false)
+  scene.until("the former life takes the frame", () => former.logEndOffset === 2)
+  scene.until("the next life begins", () => ![former, undefined].includes(scene.partition(late, TOPIC)))
+  disk.slowDown(1)
+  scene.until("it counts again", () => placed().isr.length === 3)
+  const { errors } = cluster.node(late)
+  scene.must(`nothing has gone wrong: ${errors}`, errors.length === 0)
+}
+
 export const MOVE_SCENES: ReadonlyArray<Play> = [
   { name: "a move keeps to its throttle", nodes: 3, play: paced },
   { name: "moves from two nodes share the throttle of the one that receives", nodes: 3, play: shared },
   { name: "a move goes on when its throttle is lifted", nodes: 3, play: lifted },
   { name: "a replica that counts is not throttled", nodes: 3, play: counted },
-  { name: "a start removes what is left of a replica that has moved away", nodes: 3, play: remains }
+  { name: "a start removes what is left of a replica that has moved away", nodes: 3, play: remains },
+  {
+    name: "a replica that is added again hears nothing of the writes of its former life",
+    nodes: 3,
+    sets: ["fsyncJitterMs=0"],
+    play: returned
+  }
 ]
