@@ -18,7 +18,8 @@ const started = ({ kernel, cluster, must }: Scene, node: number, peers: Readonly
     disk: new SimulatedDisk(node),
     machineDisk: cluster.disk(node),
     clockRate: 1,
-    onEnd: (reason) => must(`node ${node} goes on, but ${reason}`, false)
+    onEnd: (reason) => must(`node ${node} goes on, but ${reason}`, false),
+    onError: (sentence) => must(`node ${node} logs no error, but ${sentence}`, false)
   })
   made.start()
   return made
