@@ -153,7 +153,8 @@ export class SimProcess {
 
   /** What a callback puts off runs before the next callback of the same round. */
   #separately(callback: () => void): void {
-    callback()
+    // It may have ended by one of the callbacks before.
+    if (this.#alive) callback()
     for (let next = this.#after.shift(); next !== undefined; next = this.#after.shift()) next()
   }
 

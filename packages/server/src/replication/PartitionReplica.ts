@@ -26,8 +26,9 @@ import { Cause, Effect } from "effect"
 import { DiskError } from "../io/Disk.ts"
 import { monotonicMicros } from "../io/Turn.ts"
 import type { Recorder } from "../observe/Recorder.ts"
-import type { PartitionStore, Read } from "../storage/log/PartitionStore.ts"
+import { type PartitionStore, Read } from "../storage/log/PartitionStore.ts"
 import { saveGivenProducers } from "../storage/log/PartitionStoreSnapshots.ts"
+import { StorageError } from "../storage/log/SegmentsContext.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 import { type HistoryReader, type HistoryReads, PIECE_BYTES } from "./HistoryReads.ts"
 import type { MoveThrottle } from "./MoveThrottle.ts"
@@ -236,7 +237,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     if (isHistory && (throttle?.holdsBack(this, node) || !history.mayRead(this, node))) return undefined
     const newest = isHistory ? undefined : this.#newest(from, limit)
     if (newest !== undefined) return newest
-    const read = this.#store.read(from, limit, Math.min(plan.maxBytes, PIECE_BYTES), true)
+    const read = this.#readNow(from, limit, Math.min(plan.maxBytes, PIECE_BYTES))
     if (isHistory) history.wasRead(this, node, read.bytes)
     if (read.cold !== undefined) {
       const asked = { from, read: undefined }
@@ -253,6 +254,18 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       return true
     })
     return undefined
+  }
+
+  /** What the disk refuses or has damaged is left to `#fetch`, which says so and tries again: the caller is the turn of all replicas. */
+  #readNow(offset: number, endOffset: number, maxBytes: number): Read {
+    try {
+      return this.#store.read(offset, endOffset, maxBytes, true)
+    } catch (error) {
+      if (!(error instanceof StorageError)) throw error
+      const read = new Read(offset)
+      read.cold = { offset, endOffset, maxBytes, minOneBatch: true }
+      return read
+    }
   }
 
   /** What a follower nearly always lacks: the one batch that was appended last, which lies in the ring. */

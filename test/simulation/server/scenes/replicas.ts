@@ -144,10 +144,33 @@ const farBehind = (scene: Scene): void => {
   scene.must(`it was sent nothing damaged: ${away.errors}`, away.errors.length === 0)
 }
 
+const unreadable = (scene: Scene): void => {
+  makeTopic(scene)
+  const leader = scene.cluster.node(scene.leaderOf(TOPIC))
+  const away = scene.cluster.node(scene.othersThan(leader.node).find((node) => node !== scene.controller)!)
+  away.crash("killed")
+  const large = 8
+  scene.ask("more than the leader keeps in memory", (kafka) =>
+    Effect.gen(function* () {
+      const producer = yield* makeProducer(kafka, { idempotent: true })
+      for (let i = 0; i < large; i++) yield* producer.send(TOPIC, 0, [{ value: new Uint8Array(50_000) }])
+    })
+  )
+  const { disk } = leader
+  const { refuse } = disk
+  disk.refuse = (operation, path) => (operation === "read" ? "EIO" : refuse(operation, path))
+  away.start()
+  scene.until("the leader says so", () => leader.errors.some((line) => line.includes("cannot be read for node")))
+  write(scene, "the others go on")
+  disk.refuse = refuse
+  scene.until("the follower gets it later", () => scene.partition(away.node, TOPIC)?.logEndOffset === large + 1)
+}
+
 export const REPLICA_SCENES: ReadonlyArray<Play> = [
   { name: "what only a deposed leader has gives way to what the next one wrote", nodes: 3, play: deposed },
   { name: "a reader that waits is told at once of what is committed", nodes: 3, play: waits },
   { name: "a produce that waits at a deposed leader is refused", nodes: 3, play: outlived },
+  { name: "a file that cannot be read for a follower ends no leader", nodes: 3, play: unreadable },
   {
     name: "min.insync.replicas of all brokers holds for the topics that are there",
     nodes: 3,
