@@ -32,6 +32,8 @@ const REST_CHECK_MS = 50
 const FORMATION_MS_MAX = 3_000
 const READ_MS = 20_000
 const STOP_MS = 5_000
+/** An empty disk is taken for a second node of its id until the connections of the machine that lost power are found silent. */
+const TWIN_MS = 20_000
 
 export const runSimulation: RunSimulation = (seed, options, { trace }) =>
   ServerCluster.simulated(() => {
@@ -113,7 +115,7 @@ class Run {
     const { livenessMs } = this.#kernel.options
     this.#faults.heal()
     this.#kernel.trace(-1, () => "healed")
-    const deadline = this.#kernel.nowMs() + livenessMs
+    const deadline = this.#kernel.nowMs() + livenessMs + (this.#cluster.wiped ? TWIN_MS : 0)
     this.#until(deadline, () => (this.#workload.topicsMade() ? undefined : "the topics cannot be made"))
     this.#workload.stop()
     this.#until(deadline, () => restless(this.#cluster.nodes))
