@@ -31,16 +31,17 @@ export const reportsOf = <D>(
       reports.push({ topicId, partition, epoch: image.leaderEpoch, configVersion: image.configVersion, report })
     if (promised > image.leaderEpoch) tell({ _tag: "PromiseAhead", promised })
     if (replica.role !== "leader" || epoch !== image.leaderEpoch) continue
-    // Also when a fencing took somebody out of the image's set who never fell behind.
-    if (!sameMembers(replica.isr, image.isr)) tell({ _tag: "InSync", isr: replica.isr })
+    // Also of a node that is back and never fell behind. While it is fenced the controller would take no word for it.
+    const there = replica.isr.filter((node) => metadata.brokers.get(node)?.fenced !== true)
+    if (!sameMembers(there, image.isr)) tell({ _tag: "InSync", isr: replica.isr })
     if (replica.confirmed) tell({ _tag: "Confirmed" })
     for (const learner of replica.caughtUp) tell({ _tag: "CaughtUp", ...learner })
   }
   return reports
 }
 
-/** In one heartbeat: some 10 µs each for whoever reads it. */
-const TOLD_MAX = 500
+/** In one heartbeat: some 10 µs each for whoever reads it, and four times that while the code is cold, as in a fail-over. */
+const TOLD_MAX = 150
 const REPEATED = 20
 
 export class Telling<H> {

@@ -17,12 +17,12 @@ describe("whose turn it is to be told of", () => {
   })
 
   it("is that of routine news with the next heartbeats, behind what is urgent", () => {
-    const { all, telling } = tellingOf(600)
+    const { all, telling } = tellingOf(200)
     for (const one of all) telling.routine(one)
     expect(telling.isUrgent).toBe(false)
-    telling.news(599)
+    telling.news(199)
     const told = [...telling.next(), ...telling.next()]
-    expect([told[0], new Set(told).size]).toEqual([599, 600])
+    expect([told[0], new Set(told).size]).toEqual([199, 200])
   })
 
   it("comes to all who have something to say when another controller asks, a heartbeat at a time", () => {
@@ -30,8 +30,8 @@ describe("whose turn it is to be told of", () => {
     const speaks = (one: number) => one % 4 === 0
     telling.everything(speaks)
     expect(telling.isUrgent).toBe(false)
-    const slices = Array.from({ length: 5 }, () => [...telling.next()])
-    expect(Math.max(...slices.map((slice) => slice.length))).toBeLessThanOrEqual(520)
+    const slices = Array.from({ length: 17 }, () => [...telling.next()])
+    expect(Math.max(...slices.map((slice) => slice.length))).toBeLessThanOrEqual(170)
     expect(new Set(slices.flat().filter(speaks))).toEqual(new Set(all.filter(speaks)))
   })
 
