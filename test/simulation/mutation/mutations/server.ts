@@ -187,8 +187,9 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a disk that fails while a node starts is noticed by nobody",
     "full and failing disks",
     "Cluster.ts",
-    "        Effect.flatMap(failure, Effect.fail)",
-    "        Effect.andThen(failure, Effect.never)",
+    // The log's failure reaches a start by two ways.
+    "Effect.flatMap(failure, Effect.fail),\n        Effect.flatMap(\n          metadata.failure,",
+    "Effect.flatMap(\n          Effect.never,",
     { scene: "a node whose disk fails while it starts ends, and whoever watches over it starts it again" }
   ),
   planted(
