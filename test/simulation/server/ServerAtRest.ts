@@ -2,6 +2,7 @@
  * Whether healed nodes have come to rest: everybody serves, everything that must be equal is equal, and nobody waits.
  */
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
@@ -101,8 +102,16 @@ export const logOf = Effect.fnUntraced(function* (partition: Partition, end: num
   return Buffer.concat(pieces)
 })
 
-export const compareLogs = (place: Place, logs: ReadonlyMap<number, Uint8Array>): void => {
-  const [[first, log] = [0, new Uint8Array(0)], ...others] = logs
+const fromOffset = (log: Uint8Array, offset: number): Uint8Array => {
+  let at = 0
+  while (at < log.length && RecordBatch.endOffset(log, at) <= offset) at += RecordBatch.sizeInBytes(log, at)
+  return log.subarray(at)
+}
+
+/** `cleanedOffset`: each replica compacts its own log when it likes, so below the greatest of these they may differ. */
+export const compareLogs = (place: Place, logs: ReadonlyMap<number, Uint8Array>, cleanedOffset = 0): void => {
+  const tails = [...logs].map(([node, whole]) => [node, fromOffset(whole, cleanedOffset)] as const)
+  const [[first, log] = [0, new Uint8Array(0)], ...others] = tails
   for (const [node, other] of others) {
     if (sameBytes(log, other)) continue
     const at = log.findIndex((byte, i) => byte !== other[i])

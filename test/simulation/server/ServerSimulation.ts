@@ -143,7 +143,7 @@ class Run {
         // A move that was asked for late may take a replica away while the logs are read.
         if (!partition.store.deleted) logs.set(node, log)
       }
-      compareLogs(place, logs)
+      compareLogs(place, logs, Math.max(...replicas.map(({ partition }) => partition.store.cleanedOffset)))
       const held = replicas.filter(({ partition }) => !partition.store.deleted)
       compareProducers(place, new Map(held.map(({ node, partition }) => [node, partition])))
     }
