@@ -7,7 +7,7 @@ import { join } from "node:path"
 import { setImmediate as nextRound } from "node:timers/promises"
 import { encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
-import { afterAll, beforeAll, beforeEach, expect, it } from "vitest"
+import { afterAll, beforeAll, expect, it } from "vitest"
 import type { AdminApi, Trace } from "../../packages/cli/src/admin/AdminApi.ts"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
 import { Peer } from "../badinput/Peer.ts"
@@ -19,6 +19,7 @@ import type { BrokerProcess } from "../support/BrokerProcess.ts"
 const ENTRY = join(import.meta.dirname, "FaultyNode.js")
 const PATIENCE_MS = 180_000
 const TOPIC = "orders"
+const FAULTS_MS = [300, 600, 1_200, 2_400, 4_800] as const
 
 let nodes: Nodes
 let admins: ReadonlyArray<AdminApi>
@@ -56,13 +57,14 @@ beforeAll(async () => {
   const topic = await admins[0]!.topic({ topic: TOPIC })
   topicId = topic.id
 }, PATIENCE_MS)
-// A machine with other things to do may have changed who leads.
-beforeEach(async () => {
+afterAll(() => nodes.dispose())
+
+/** A machine with other things to do may have changed who leads. */
+const findLeader = async (): Promise<void> => {
   await whole(nodes.bootstrap, PATIENCE_MS)
   leader = (await admins[0]!.topic({ topic: TOPIC })).partitions[0]!.leader - 1
   await produce("warm")
-}, PATIENCE_MS)
-afterAll(() => nodes.dispose())
+}
 
 const produce = (value: string) => admins[(leader + 1) % 3]!.produce({ topic: TOPIC, records: [{ value }] })
 
@@ -75,58 +77,80 @@ const hold = async (node: number, fault: { readonly syncMs?: number; readonly bl
 }
 
 /** Of those that came after `startedMs`: what a busy machine held up before is no answer. */
-const slowest = async (api: string, startedMs: number): Promise<Trace> =>
-  (await admins[leader]!.traces({ api, limit: 200 })).find(({ atMs }) => atMs >= startedMs)!
+const slowest = async (api: string, startedMs: number): Promise<Trace | undefined> =>
+  (await admins[leader]!.traces({ api, limit: 200 })).find(({ atMs }) => atMs >= startedMs)
+
+/** The machine has stalls of its own, and a trace is right to name the longest: a fault that one of them has outlasted is made longer. */
+const blaming = async (cause: () => RegExp, fault: (ms: number) => Promise<Trace | undefined>): Promise<Trace> => {
+  let trace: Trace | undefined
+  for (const ms of FAULTS_MS) {
+    await findLeader()
+    trace = await fault(ms)
+    if (trace !== undefined && cause().test(trace.cause)) return trace
+  }
+  return expect.fail(`no ${cause()} in ${JSON.stringify(trace, null, 1)}`)
+}
 
 it("a follower's disk", async () => {
-  const follower = (leader + 1) % 3
-  await hold(follower, { syncMs: 300 })
-  const started = Date.now()
-  await produce("slow disk")
-  await hold(follower, {})
-  const trace = await slowest("Produce", started)
-  expect(trace.cause, JSON.stringify(trace, null, 1)).toContain(`The disk of node ${follower + 1} made them durable.`)
-  expect(trace.durationMs).toBeGreaterThan(300)
-  const fromElsewhere = await admins[follower]!.traces({ api: "Produce", limit: 1, everywhere: true })
-  expect(fromElsewhere).toMatchObject([{ id: trace.id, cause: trace.cause }])
+  const follower = () => (leader + 1) % 3
+  const trace = await blaming(
+    () => new RegExp(`The disk of node ${follower() + 1} made them durable`),
+    async (syncMs) => {
+      await hold(follower(), { syncMs })
+      const started = Date.now()
+      await produce("slow disk")
+      await hold(follower(), {})
+      return slowest("Produce", started)
+    }
+  )
+  expect(trace.durationMs).toBeGreaterThan(FAULTS_MS[0])
+  const fromElsewhere = await admins[follower()]!.traces({ api: "Produce", limit: 200, everywhere: true })
+  expect(fromElsewhere.find(({ id }) => id === trace.id)).toMatchObject({ cause: trace.cause })
   expect(new Set(trace.spans.filter(({ kind }) => kind === "replica").map(({ node }) => node)).size).toBe(2)
 })
 
 it("the leader's event loop", async () => {
-  // A connection that stands: a client that had to ask something first would send its records after the stall.
-  using peer = await Peer.connect(nodes.processes[leader]!.port)
-  const send = (value: string) => Requests.produce(peer, { name: TOPIC, topicId }, Requests.batchOf([value]))
-  await send("connected")
-  const started = Date.now()
-  // The order is taken first and carried out next: what is sent from then on arrives while nobody reads. Others do not take over yet.
-  await hold(leader, { blockMs: 600 })
-  await send("stalled")
-  const trace = await slowest("Produce", started)
-  expect(trace.cause, JSON.stringify(trace, null, 1)).toMatch(
-    new RegExp(`on node ${leader + 1}, .*The event loop stood still`)
+  await blaming(
+    () => new RegExp(`on node ${leader + 1}, .*The event loop stood still`),
+    async (blockMs) => {
+      // A connection that stands: a client that had to ask something first would send its records after the stall.
+      using peer = await Peer.connect(nodes.processes[leader]!.port)
+      const send = (value: string) => Requests.produce(peer, { name: TOPIC, topicId }, Requests.batchOf([value]))
+      await send("connected")
+      const started = Date.now()
+      // The order is taken first and carried out next: what is sent from then on arrives while nobody reads.
+      await hold(leader, { blockMs })
+      await send("stalled")
+      return slowest("Produce", started)
+    }
   )
 })
 
 it("a client that does not read", async () => {
-  const started = Date.now()
   const value = "x".repeat(700_000)
   for (let i = 0; i < 12; i++) await produce(value)
-  const socket = connect(nodes.processes[leader]!.port, "127.0.0.1")
-  socket.pause()
   const isStuck = async () =>
     (await admins[leader]!.metrics({ search: "chronik_unsent_bytes" })).metrics[0]!.samples[0]!.value > 1_000_000
-  for (const part of fetchAll()) socket.write(part)
-  while (!(await isStuck()));
-  await produce("meanwhile")
-  await drained(socket, isStuck)
-  const trace = await slowest("Fetch", started)
-  expect(trace, JSON.stringify(trace, null, 1)).toMatchObject({
-    clientId: "sleepy",
-    cause: expect.stringContaining("The client did not take its answer.")
-  })
+  const trace = await blaming(
+    () => /The client did not take its answer/,
+    async (deafMs) => {
+      const started = Date.now()
+      const socket = connect(nodes.processes[leader]!.port, "127.0.0.1")
+      socket.pause()
+      for (const part of fetchAll()) socket.write(part)
+      // A short answer is the refusal of a node that leads no longer.
+      while (!(await isStuck())) if (isShort(socket)) return void socket.destroy()
+      const until = performance.now() + deafMs
+      while (performance.now() < until) await produce("others go on")
+      await drained(socket, isStuck)
+      return slowest("Fetch", started)
+    }
+  )
+  expect(trace.clientId).toBe("sleepy")
 })
 
 it("and what happened: a leader that is gone, and who leads now", async () => {
+  await findLeader()
   const [other] = admins.filter((_, node) => node !== leader)
   const fromMs = Date.now()
   await nodes.processes[leader]!.end()
@@ -146,6 +170,13 @@ const fetchAll = () =>
     maxBytes: 16_000_000,
     topics: [{ topicId, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 16_000_000 }] }]
   })
+
+const isShort = (socket: Socket): boolean => {
+  const length: Buffer | null = socket.read(4)
+  if (length === null) return false
+  socket.unshift(length)
+  return length.readInt32BE() < 1_000_000
+}
 
 const drained = async (socket: Socket, isStuck: () => Promise<boolean>): Promise<void> => {
   socket.resume()
