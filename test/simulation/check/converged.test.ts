@@ -55,7 +55,8 @@ const restingImage = (partition: object, broker: object, name = "t0"): MetadataI
   const replicas = [1, 2, 3]
   const placed = {
     ...{ partition: 0, stream: 1, replicas, directories: ["d1", "d2", "d3"], isr: replicas, leader: 1, leaderEpoch: 1 },
-    ...{ unclean: false, configVersion: 0, adding: [], removing: [], target: [], electedAt: 1, ...partition }
+    ...{ unclean: false, configVersion: 0, adding: [], addedAt: [], removing: [], target: [], electedAt: 1 },
+    ...partition
   }
   const topic: TopicImage = { name, topicId: "topic", internal: false, partitions: [placed], configs: new Map() }
   const shared = { incarnation: 1, endpoints: [], rack: null, fenced: false, registeredAt: 0 }

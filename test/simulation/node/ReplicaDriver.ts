@@ -45,7 +45,8 @@ const hostingOf = (
         host.trace(() => `hosts ${partitionKey(replica.topicId, replica.partition)} to (${epoch}, ${offset})`)
       },
       since: (topicId, { partition }) => found.partitions.get(partitionKey(topicId, partition))?.since ?? 0,
-      began: (topicId, { partition }, at) => host.write({ _tag: "Hosted", topicId, partition, at }, undefined),
+      began: ({ replica: { topicId, partition } }, at) =>
+        host.write({ _tag: "Hosted", topicId, partition, at }, undefined),
       ended: (topicId, partition, at) => host.write({ _tag: "Dropped", topicId, partition, at }, undefined),
       send: (message) => host.send(message.to.node, "replica", message, bytesOf(message)),
       minInSync: (topic) => Number(topic.configs.get("min.insync.replicas") ?? "1")

@@ -306,6 +306,11 @@ export class Row {
     this.#what = what
   }
 
+  /** For a last field that earlier releases did not write. */
+  get hasMore(): boolean {
+    return this.#next < this.#values.length
+  }
+
   number(): number {
     const value = this.#take()
     if (typeof value === "bigint") return Number(value)

@@ -35,6 +35,11 @@ export interface PartitionImage {
   readonly configVersion: number
   /** Learners: they get the log and count for nothing. */
   readonly adding: ReadonlyArray<number>
+  /**
+   * End offset of the command that added each learner, parallel to `adding`: a log that began earlier is of a former life. A node that
+   * reads a snapshot has no other way to know. 0 where the snapshot of an earlier release did not say.
+   */
+  readonly addedAt: ReadonlyArray<number>
   /** Counted replicas that `target` lacks: for those who show a reassignment under way. */
   readonly removing: ReadonlyArray<number>
   /** The set that a reassignment is on its way to, in order of preference; empty when there is none. */

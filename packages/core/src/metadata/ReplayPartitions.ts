@@ -17,7 +17,7 @@ import type { NewPartition, PartitionOp, PartitionOps } from "./Command.ts"
 import { EMPTY_DELTA, type MetadataDelta } from "./MetadataDelta.ts"
 import type { BrokerImage, MetadataFields, MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
 import type { Outcome } from "./Outcome.ts"
-import { countedReplicas, mayBeInSync } from "./Replicas.ts"
+import { addedAtOf, countedReplicas, mayBeInSync, NO_LEARNERS } from "./Replicas.ts"
 
 type Brokers = ReadonlyMap<number, BrokerImage>
 
@@ -40,6 +40,7 @@ export const newPartitions = (
     unclean: false,
     configVersion: 0,
     adding: [],
+    addedAt: NO_LEARNERS,
     removing: [],
     target: [],
     electedAt: endOffset
@@ -162,6 +163,7 @@ const changedPartition = (
     replicas,
     directories: directoriesAfter(replicas, partition, brokers),
     adding,
+    addedAt: adding.length === 0 ? NO_LEARNERS : adding.map((node) => addedAtOf(partition, node) ?? endOffset),
     removing: (op.removing ?? partition.removing).filter((node) => counted.includes(node)),
     target: op.target ?? partition.target,
     isr: op.isr ?? partition.isr,

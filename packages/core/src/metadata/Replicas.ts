@@ -14,6 +14,13 @@ export const countedReplicas = (partition: PartitionImage): ReadonlyArray<Replic
 export const learners = (partition: PartitionImage): ReadonlyArray<ReplicaId> =>
   replicasWhere(partition, (node) => partition.adding.includes(node))
 
+/** For the `addedAt` of nearly all partitions, of which an image has thousands. */
+export const NO_LEARNERS: ReadonlyArray<number> = []
+
+/** Undefined: the node is no learner. */
+export const addedAtOf = ({ adding, addedAt }: PartitionImage, node: number): number | undefined =>
+  addedAt[adding.indexOf(node)]
+
 const replicasWhere = (partition: PartitionImage, wanted: (node: number) => boolean): ReadonlyArray<ReplicaId> => {
   const found: Array<ReplicaId> = []
   partition.replicas.forEach((node, i) => {

@@ -3,7 +3,7 @@
  * `[version, clusterId, offset, nextStream, nextProducerId, brokers, brokerConfigs, features, topics, commands, groupConfigs,
  * clientMetrics, clientQuotas, acls, scramUsers, delegationTokens]`. Version 1 had no directories of replicas, version 2 nothing
  * after `commands`, version 3 nothing after `clientQuotas`. While there are no ACLs, users and tokens version 3 is written: nodes
- * of the first release read it, too.
+ * of the first release read it, too. They pass over `addedAt`, which ends the row of a partition that has learners.
  *
  * Everything is written in a defined order (ids, names), so equal images have equal bytes on every node. Integrity (checksum,
  * atomic replacement) is the file's matter: `server/metadata/SnapshotFile`.
@@ -23,6 +23,7 @@ import {
   type PartitionImage,
   type TopicImage
 } from "./MetadataImage.ts"
+import { NO_LEARNERS } from "./Replicas.ts"
 import { aclOf, packAcl, packScram, packToken, scramOf, tokenOf } from "./SecurityCodec.ts"
 
 const VERSION = 4
@@ -96,7 +97,8 @@ const packTopic = (topic: TopicImage): ReadonlyArray<unknown> => [
     p.electedAt,
     p.directories,
     p.unclean,
-    p.target
+    p.target,
+    ...(p.adding.length === 0 ? [] : [p.addedAt])
   ])
 ]
 
@@ -226,9 +228,13 @@ const partitionOf = (
     removing: row.numbers(),
     electedAt: row.number()
   }
-  return directoryOf === undefined
-    ? { ...written, directories: row.strings(), unclean: row.boolean(), target: row.numbers() }
-    : { ...written, directories: written.replicas.map(directoryOf), unclean: false, target: [] }
+  const later =
+    directoryOf === undefined
+      ? { directories: row.strings(), unclean: row.boolean(), target: row.numbers() }
+      : { directories: written.replicas.map(directoryOf), unclean: false, target: [] }
+  const { adding } = written
+  const addedAt = adding.length === 0 ? NO_LEARNERS : row.hasMore ? row.numbers() : adding.map(() => 0)
+  return { ...written, ...later, addedAt }
 }
 
 const resultOf = (row: Row): CommandResult => {

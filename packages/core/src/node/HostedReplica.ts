@@ -44,8 +44,8 @@ export interface ReplicaShell<D> {
   readonly confirmed: (epoch: number, configVersion: number) => void
   /** A hand-over was given up: the leader takes appends again. */
   readonly goesOn?: () => void
-  /** The node no longer holds this replica: nothing of its log is read again. */
-  readonly dropped: () => void
+  /** From this metadata offset on the node no longer holds this replica: nothing of its log is read again. */
+  readonly dropped: (at: number) => void
 }
 
 export class HostedReplica<D, S extends ReplicaShell<D> = ReplicaShell<D>> {

@@ -6,7 +6,8 @@
  * reports. It decides nothing about replication, and holds no byte of a log: that is the `ReplicaShell` behind each replica.
  *
  * **A log is bound to the metadata offset at which it began or was dropped** (`since`): after a restart old entries are applied
- * again, and a removal that was undone later must not drop the log, nor an old creation bring back one that was dropped.
+ * again, and a removal that was undone later must not drop the log, nor an old creation bring back one that was dropped. A log
+ * that began before its node was added goes: a snapshot has passed over its removal, and others may have forgotten tombstones that it lacks.
  *
  * **Driving it** hand in inputs in their order (`applied`, `receive`, `durable`, …), then call `pump`: it handles what the
  * machines have said and sends what can be sent, in slices. One timer for `nextDeadline`, which calls `tick` and `pump`.
@@ -16,10 +17,11 @@ import { assert } from "../base/Assert.ts"
 import type { PartitionReport, Report } from "../controller/Messages.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
+import { addedAtOf } from "../metadata/Replicas.ts"
 import type { RecoveredReplica, ReplicaOptions } from "../replication/Assignment.ts"
 import type { ReplicaId, ReplicaMessage } from "../replication/Frame.ts"
 import type { Outbox, ReplicaEvent, ReplicaWrite } from "../replication/Output.ts"
-import type { Point } from "../replication/Point.ts"
+import { comparePoints, ORIGIN, type Point } from "../replication/Point.ts"
 import { Replica } from "../replication/Replica.ts"
 import { assignmentOf, fencedIn, isPlacedAlike } from "./Assignments.ts"
 import { EarlyFrames } from "./EarlyFrames.ts"
@@ -47,7 +49,7 @@ export interface HostingPorts<D, S extends ReplicaShell<D>> {
   /** The metadata offset at which the log that the disk held at the start began or was dropped; 0 when nothing says so. */
   readonly since: (topicId: string, partition: PartitionImage) => number
   /** The node was added to an existing partition: the log begins at this metadata offset. To be noted before anything in it. */
-  readonly began: (topicId: string, partition: PartitionImage, at: number) => void
+  readonly began: (hosted: HostedReplica<D, S>, at: number) => void
   /** The log was dropped at this metadata offset. Its promise stays (rule 11). */
   readonly ended: (topicId: string, partition: number, at: number) => void
   /** `sent`: to be called once when the message has left, or will not. */
@@ -168,23 +170,28 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const mine = partition.replicas.findIndex((id, i) => id === node && partition.directories[i] === directoryId)
     const key = partitionKey(topic.topicId, partition.partition)
     if (mine < 0) return this.#drop(topic.topicId, partition.partition)
-    if (!this.hosted.has(key)) {
-      const since = this.#since.get(key) ?? this.#ports.since(topic.topicId, partition)
-      // A log that began or ended later than this (replayed) entry knows of: not this entry's to touch.
-      if (since > this.#image.offset) return
-      if (mayExist && partition.adding.includes(node)) {
-        this.#since.set(key, this.#image.offset)
-        this.#ports.began(topic.topicId, partition, this.#image.offset)
-      } else this.#since.set(key, since)
-      this.#open(topic, partition)
+    const before = this.hosted.get(key)
+    const since = this.#since.get(key) ?? this.#ports.since(topic.topicId, partition)
+    // A log that began or ended later than this (replayed) entry knows of: not this entry's to touch.
+    if (since > this.#image.offset) return
+    this.#since.set(key, since)
+    let hosted = before ?? this.#open(topic, partition)
+    const addedAt = addedAtOf(partition, node) ?? 0
+    if (since < addedAt && (hosted === before || comparePoints(hosted.replica.position, ORIGIN) > 0)) {
+      this.#drop(topic.topicId, partition.partition, addedAt - 1)
+      hosted = this.#open(topic, partition)
+    }
+    if (hosted !== before && mayExist && partition.adding.includes(node)) {
+      this.#since.set(key, this.#image.offset)
+      this.#ports.began(hosted, this.#image.offset)
     }
     this.#assign(topic, partition)
-    this.hosted.get(key)!.placed = partition
+    hosted.placed = partition
     const early = this.#early.take(this.#host.nowMs(), key)
     if (early !== undefined) this.receive(early)
   }
 
-  #open(topic: TopicImage, partition: PartitionImage): void {
+  #open(topic: TopicImage, partition: PartitionImage): HostedReplica<D, S> {
     const { topicId } = topic
     const key = partitionKey(topicId, partition.partition)
     const { shell, recovered } = this.#ports.open(topic, partition, this.#dropped.has(key))
@@ -194,9 +201,10 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const hosted = new HostedReplica<D, S>(replica, shell)
     this.#add(hosted)
     this.#ports.opened(hosted)
+    return hosted
   }
 
-  #drop(topicId: string, partition: number): void {
+  #drop(topicId: string, partition: number, at = this.#image.offset): void {
     const key = partitionKey(topicId, partition)
     const hosted = this.hosted.get(key)
     if (hosted === undefined) return
@@ -208,9 +216,9 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     for (const peers of this.#sendable.values()) peers.delete(hosted)
     this.#promised.set(key, hosted.replica.promised)
     this.#dropped.set(key, hosted.replica.nextSequence - 1)
-    this.#since.set(key, this.#image.offset)
-    hosted.shell.dropped()
-    this.#ports.ended(topicId, partition, this.#image.offset)
+    this.#since.set(key, at)
+    hosted.shell.dropped(at)
+    this.#ports.ended(topicId, partition, at)
     this.#host.cover("replica dropped")
   }
 

@@ -88,6 +88,17 @@ describe("snapshots", () => {
     expect([[...image.groupConfigs], [...image.clientMetrics], [...image.clientQuotas]]).toEqual([[], [], []])
   })
 
+  it("say since when a learner is one at the end of its row, where earlier releases neither write nor read", () => {
+    const snapshotOf = (...addedAt: ReadonlyArray<unknown>) => {
+      const partition = [1, [1, 2], [1], 1, 3, 1, [2], [], 7, ["d", "e"], false, [1, 2], ...addedAt]
+      return pack([3, "c", 9, 2, 0, [], [], [], [["t", topicIdOf(0), false, [], [partition]]], [], [], [], []])
+    }
+    const placed = (bytes: Uint8Array) => decodeSnapshot(bytes).topic("t")!.partitions[0]
+    expect(placed(snapshotOf())).toMatchObject({ adding: [2], addedAt: [0] })
+    expect(placed(snapshotOf([8]))).toMatchObject({ adding: [2], addedAt: [8] })
+    expect(encodeSnapshot(decodeSnapshot(snapshotOf([8])))).toEqual(snapshotOf([8]))
+  })
+
   // The format on disk. A change here breaks every data directory: add a version instead.
   it("of version 3 are pinned", () => {
     const image = replayAll([

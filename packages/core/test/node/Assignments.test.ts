@@ -13,6 +13,7 @@ const partitionOf = (replicas: ReadonlyArray<number>, change: Partial<PartitionI
     unclean: false,
     configVersion: 0,
     adding: [],
+    addedAt: [],
     removing: [],
     target: [],
     electedAt: 0

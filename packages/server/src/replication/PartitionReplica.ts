@@ -46,7 +46,7 @@ export interface ReplicaParts {
   readonly throttle?: MoveThrottle<PartitionReplica>
   /** Sent to the peer by this replica's machine, and not yet confirmed. */
   readonly unconfirmedBytes: (replica: PartitionReplica, peer: number) => number
-  readonly drop: (partition: Partition) => void
+  readonly drop: (partition: Partition, at: number) => void
   readonly recorder: Recorder
 }
 
@@ -369,10 +369,10 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     this.partition.logStartHeld(offset)
   }
 
-  dropped(): void {
+  dropped(at: number): void {
     this.#forgetReads()
     this.#parts.history.forget(this)
-    this.#parts.drop(this.partition)
+    this.#parts.drop(this.partition, at)
   }
 }
 

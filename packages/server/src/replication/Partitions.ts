@@ -340,8 +340,6 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
   const recorder = yield* FlightRecorder
   // So long the others need to see that a node is gone: then another one leads.
   const pauseMsMax = metadata.brokerConfig().integer("broker.session.timeout.ms")
-  /** Of the replica that is opened next. */
-  let beganAt: number | undefined
   const parts: ReplicaParts = {
     wal,
     writes,
@@ -352,7 +350,7 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
     history,
     throttle: yield* makeThrottle(hosting, host),
     unconfirmedBytes: (shell, peer) => replication.unconfirmedBytes(shell, peer),
-    drop: (partition) => hosting.leave(partition, metadata.image().offset, writes)
+    drop: (partition, at) => hosting.leave(partition, at, writes)
   }
   const replication: Replication = new Replication({
     host,
@@ -372,17 +370,11 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
         const shell = new PartitionReplica(hosting.open(topic, partition), parts)
         return { shell, recovered: recoveredReplica(shell.partition.store) }
       },
-      opened: (hosted) => {
-        const at = beganAt
-        beganAt = undefined
-        // The first frame of the log: what an earlier life of it left behind is over.
-        if (at !== undefined) writes.put(() => hosted.shell.partition.store.noteHosted(at))
-        hosting.putInCharge(hosted, replication, chargeOf(hosted, replication, host.nowMs, writes, pauseMsMax))
-      },
+      opened: (hosted) =>
+        hosting.putInCharge(hosted, replication, chargeOf(hosted, replication, host.nowMs, writes, pauseMsMax)),
       since: (_, { stream }) => stores.hostedAt(stream),
-      began: (_topicId, _partition, at) => {
-        beganAt = at
-      },
+      // The first frame of the log: what an earlier life of it left behind is over.
+      began: ({ shell }, at) => writes.put(() => shell.partition.store.noteHosted(at)),
       ended: () => {},
       reaches: peers.isConnected,
       minInSync: (topic) => topicSettings(topic, metadata.brokerConfig()).minInsyncReplicas

@@ -237,7 +237,7 @@ describe("a replica's log", () => {
   })
 
   it.each([
-    ["has left", (replica: PartitionReplica) => replica.dropped()],
+    ["has left", (replica: PartitionReplica) => replica.dropped(1)],
     ["leads no longer", (replica: PartitionReplica) => replica.leftEpoch()]
   ])("gives back what is read for a follower when the replica %s", (_, end) =>
     withColdFile(

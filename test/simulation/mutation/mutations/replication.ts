@@ -356,7 +356,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         file: HOSTING,
-        find: "// A log that began or ended later than this (replayed) entry knows of: not this entry's to touch.\n      if (since > this.#image.offset) return",
+        find: "// A log that began or ended later than this (replayed) entry knows of: not this entry's to touch.\n    if (since > this.#image.offset) return",
         replace: ""
       }
     ],

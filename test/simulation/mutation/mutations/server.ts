@@ -294,5 +294,16 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "",
     { scene: "a change builds on one that was answered early" }
   ),
+  {
+    name: "a log of a former life is kept",
+    rule: "moves",
+    what: "a log of a former life is kept",
+    file: "packages/core/src/node/Hosting.ts",
+    find: "if (since < addedAt && (",
+    replace: "if (since < 0 && (",
+    seedsMax: 1,
+    sets: [],
+    scene: "a node whose removal a snapshot passes over begins anew"
+  },
   ...TRANSACTION_MUTATIONS
 ]

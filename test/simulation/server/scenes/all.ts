@@ -3,6 +3,7 @@ import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
 import { EMPTY_DISK_SCENES } from "./emptyDisks.ts"
 import { FAILOVER_SCENES } from "./failovers.ts"
 import { FORMATION_SCENES } from "./formation.ts"
+import { FORMER_LIFE_SCENES } from "./formerLives.ts"
 import { GROUP_SCENES } from "./groups.ts"
 import { METADATA_SCENES } from "./metadata.ts"
 import { MOVE_SCENES } from "./moves.ts"
@@ -22,7 +23,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...FAILOVER_SCENES,
   ...SNAPSHOT_SCENES,
   ...EMPTY_DISK_SCENES,
-  ...FORMATION_SCENES
+  ...FORMATION_SCENES,
+  ...FORMER_LIFE_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {

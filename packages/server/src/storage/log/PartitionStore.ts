@@ -171,9 +171,9 @@ export class PartitionStore {
   get logEndOffset(): number {
     return this.#logEndOffset
   }
-  /** It has never had a record or an epoch. */
+  /** It ends where every log begins: without a record, in epoch 0. */
   get isBlank(): boolean {
-    return this.#logEndOffset === 0 && this.epochs.size === 0
+    return this.#logEndOffset === 0 && this.epochs.latestEpoch <= 0
   }
   /** Bytes of batches in files and WAL: DescribeLogDirs. */
   get sizeBytes(): number {
