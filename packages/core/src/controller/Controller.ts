@@ -289,6 +289,15 @@ export class Controller {
     return STARTED
   }
 
+  /** Rule 21 on request: whatever the topic says, and without the waiting time. */
+  electUnclean(nowMs: number, topicId: string, partition: number): OperatorAnswer {
+    const tracked = this.#operated(nowMs, topicId, partition)
+    if ("_tag" in tracked) return tracked
+    if (tracked.image.leader !== -1) return refused(ErrorCode.ELECTION_NOT_NEEDED, "The partition has a leader.")
+    if (this.#elections.wantUnclean(tracked)) return STARTED
+    return refused(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "No replica of the partition lives.")
+  }
+
   /** Moves all leaderships off a node, until it registers anew. */
   drain(nowMs: number, nodeId: number): OperatorAnswer {
     if (!this.#runs(nowMs)) return refused(ErrorCode.NOT_CONTROLLER, "This node is not the controller.")

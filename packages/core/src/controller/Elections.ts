@@ -10,7 +10,7 @@
  * | 15 a leader without its quorum is replaced, with backoff | `#isForced` |
  * | 18 only the disk that was counted is asked, heard or elected | `#live`, `#accept`, `#promised` |
  * | 19 a leader is elected anew after its registration | `leaderIsLost` |
- * | 21 unclean: allowed, waited for, said in the command | `#decideUnclean` |
+ * | 21 unclean: allowed and waited for, or asked for; said in the command | `#decideUnclean`, `wantUnclean` |
  * | 26 a majority of the counted replicas, never fewer | `Choice` |
  *
  * Partitions whose elections begin in one turn share a round: its deadlines are theirs, so hundreds of partitions cost two
@@ -43,6 +43,9 @@ export interface Election {
   /** Undefined once a command that ends it was proposed. */
   round: Round | undefined
 }
+
+/** Who asks for an unclean election has judged the replicas that live now, not those of an hour later. */
+const UNCLEAN_REQUEST_MS = 10_000
 
 export class Elections {
   readonly #work: Work
@@ -176,7 +179,19 @@ export class Elections {
   /** Below that nothing can come of it, unless unclean elections are allowed. */
   #canBeAsked(tracked: Tracked, live: ReadonlyArray<ReplicaId>, lost: boolean): boolean {
     if (live.length >= this.#needed(tracked)) return true
-    return lost && live.length > 0 && this.#mayBeUnclean(tracked)
+    return lost && live.length > 0 && (this.#isUncleanWanted(tracked) || this.#mayBeUnclean(tracked))
+  }
+
+  /** For one election. False: there is nobody to elect. */
+  wantUnclean(tracked: Tracked): boolean {
+    if (this.#live(countedReplicas(tracked.image)).length === 0) return false
+    tracked.wantsUncleanUntilMs = this.#work.nowMs + UNCLEAN_REQUEST_MS
+    this.#work.urgent.add(tracked)
+    return true
+  }
+
+  #isUncleanWanted({ wantsUncleanUntilMs }: Tracked): boolean {
+    return wantsUncleanUntilMs !== undefined && this.#work.nowMs < wantsUncleanUntilMs
   }
 
   #mayBeUnclean(tracked: Tracked): boolean {
@@ -323,11 +338,13 @@ export class Elections {
     return found
   }
 
-  /** Rule 21. Where the topic allows it, after the waiting time, and only among those that have answered. */
+  /** Rule 21. On request, or where the topic allows it after the waiting time; and only among those that have answered. */
   #decideUnclean(tracked: Tracked, election: Election, promised: ReadonlyArray<Promised>): void {
-    const since = tracked.leaderlessSinceMs
-    if (since === undefined || this.#work.nowMs - since < this.#work.options.uncleanWaitMs) return
-    if (!this.#mayBeUnclean(tracked)) return
+    if (!this.#isUncleanWanted(tracked)) {
+      const since = tracked.leaderlessSinceMs
+      if (since === undefined || this.#work.nowMs - since < this.#work.options.uncleanWaitMs) return
+      if (!this.#mayBeUnclean(tracked)) return
+    }
     const chosen = chooseUnclean(promised, tracked.image.replicas[0]!)
     if (chosen !== undefined) this.#elect(tracked, election, chosen, true)
   }

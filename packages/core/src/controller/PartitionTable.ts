@@ -49,6 +49,8 @@ export interface Tracked {
   handOver: HandOver | undefined
   /** An operator wants the preferred replica to lead. */
   wantsPreferred: boolean
+  /** Until then an operator's request for an unclean election holds. */
+  wantsUncleanUntilMs: number | undefined
   intent: Intent | undefined
   /** A command that changes the replicas is under way. */
   changing: boolean
@@ -130,6 +132,7 @@ export class PartitionTable {
       tracked.offline = false
       tracked.handOver = undefined
       tracked.wantsPreferred = false
+      tracked.wantsUncleanUntilMs = undefined
     }
     tracked.image = image
     if (image.leader !== before.leader) {
@@ -179,6 +182,7 @@ const track = (topicId: string, image: PartitionImage): Tracked => ({
   forcedAtMs: Number.NEGATIVE_INFINITY,
   handOver: undefined,
   wantsPreferred: false,
+  wantsUncleanUntilMs: undefined,
   intent: undefined,
   changing: false,
   reporting: false

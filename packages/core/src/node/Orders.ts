@@ -108,7 +108,7 @@ export class Orders {
     const outcome = this.#begin(order)
     if (outcome._tag === "Refused") answer(outcome.errorCode as ErrorCode)
     // A wish for the moment, which no controller takes over.
-    else if (order._tag === "ElectPreferred") answer(ErrorCode.NONE)
+    else if (order._tag === "ElectPreferred" || order._tag === "ElectUnclean") answer(ErrorCode.NONE)
     else this.#begun.push({ order, answer })
   }
 
@@ -122,6 +122,8 @@ export class Orders {
         return this.#controller.cancelReassignment(nowMs, topicId, partition)
       case "ElectPreferred":
         return this.#controller.electPreferred(nowMs, topicId, partition)
+      case "ElectUnclean":
+        return this.#controller.electUnclean(nowMs, topicId, partition)
     }
   }
 

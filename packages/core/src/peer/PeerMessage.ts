@@ -46,6 +46,7 @@ export type OperatorOrder =
     }
   | { readonly _tag: "CancelReassignment"; readonly topicId: string; readonly partition: number }
   | { readonly _tag: "ElectPreferred"; readonly topicId: string; readonly partition: number }
+  | { readonly _tag: "ElectUnclean"; readonly topicId: string; readonly partition: number }
   | { readonly _tag: "AddLearner"; readonly member: Member }
   | { readonly _tag: "PromoteLearner"; readonly member: Member }
   | { readonly _tag: "RemoveMember"; readonly member: Member }

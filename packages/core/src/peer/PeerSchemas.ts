@@ -129,6 +129,7 @@ const Order = Union([
   Struct({ _tag: Schema.tag("Reassign"), ...ofPartition, target: List(Int) }),
   Struct({ _tag: Schema.tag("CancelReassignment"), ...ofPartition }),
   Struct({ _tag: Schema.tag("ElectPreferred"), ...ofPartition }),
+  Struct({ _tag: Schema.tag("ElectUnclean"), ...ofPartition }),
   Struct({ _tag: Schema.tag("AddLearner"), member: Member }),
   Struct({ _tag: Schema.tag("PromoteLearner"), member: Member }),
   Struct({ _tag: Schema.tag("RemoveMember"), member: Member }),

@@ -161,6 +161,8 @@ export class Scenario {
         return this.#said(this.controller.cancelReassignment(this.now, ...this.#place(words[0]!)))
       case "prefer":
         return this.#said(this.controller.electPreferred(this.now, ...this.#place(words[0]!)))
+      case "elect-unclean":
+        return this.#said(this.controller.electUnclean(this.now, ...this.#place(words[0]!)))
       case "drain":
         return this.#said(this.controller.drain(this.now, Number(words[0])))
       case "show":

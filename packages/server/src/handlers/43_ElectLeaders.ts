@@ -4,9 +4,9 @@
  * Versions: 0 preferred only; 1 election type and top-level error; 2 flexible. Null asks for all partitions: then those that
  * need no election are left out, and their topics stand there with empty lists, as with Kafka.
  *
- * The controller hands the leadership over; the answer waits until the preferred replica leads, at most for the request's timeout. A
- * node on its own leads whatever it holds: ELECTION_NOT_NEEDED. Unclean elections are not made on request, but by the controller
- * where `unclean.leader.election.enable` says so: until then the answer is that nobody is eligible.
+ * The controller hands the leadership over, or gives a partition without a leader to the best replica that lives, whatever
+ * `unclean.leader.election.enable` says. The answer waits until that one leads, at most for the request's timeout. A node on its own
+ * leads whatever it holds: ELECTION_NOT_NEEDED.
  * @see KIP-183, KIP-460
  */
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -33,10 +33,12 @@ export const make = Effect.gen(function* () {
   const elect = (topic: string, partition: number, electionType: number, timeoutMs: number) =>
     Effect.suspend(() => {
       const judged = judge(store.image(), topic, partition, electionType)
-      if (judged.errorCode !== ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE || orders._tag === "None") {
-        return Effect.succeed(judged)
-      }
-      return handOver(store, orders.value, topic, partition, timeoutMs)
+      const isWanted =
+        judged.errorCode === ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE ||
+        judged.errorCode === ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE
+      if (!isWanted || orders._tag === "None") return Effect.succeed(judged)
+      const election = electionType === PREFERRED ? HAND_OVER : WITHOUT_QUORUM
+      return carryOut(store, orders.value, election, topic, partition, timeoutMs)
     })
   const handler: Handler<ElectLeadersRequest, ElectLeadersResponse> = {
     api: ElectLeadersApi,
@@ -70,31 +72,59 @@ const everything = (image: MetadataImage): NonNullable<ElectLeadersRequest["topi
     partitions: partitions.map(({ partition }) => partition)
   }))
 
-const handOver = Effect.fnUntraced(function* (
+/** What the controller is asked for, and when it has been done. */
+interface Election {
+  readonly order: "ElectPreferred" | "ElectUnclean"
+  readonly isDone: (partition: PartitionImage) => boolean
+  readonly refused: string
+  readonly late: string
+}
+
+const HAND_OVER: Election = {
+  order: "ElectPreferred",
+  isDone: ({ leader, replicas }) => leader === replicas[0],
+  refused: "The preferred replica cannot take over now: it is gone, or behind.",
+  late: "The preferred replica has not taken over yet."
+}
+
+const WITHOUT_QUORUM: Election = {
+  order: "ElectUnclean",
+  isDone: ({ leader }) => leader !== -1,
+  refused: "No replica can take over now: start a node that has one on its disk.",
+  late: "No replica has taken over yet."
+}
+
+const carryOut = Effect.fnUntraced(function* (
   store: MetadataStore["Service"],
   { order }: ControllerOrders["Service"],
+  election: Election,
   topic: string,
   partition: number,
   timeoutMs: number
 ) {
   const { topicId } = store.image().topic(topic)!
-  const errorCode = yield* order({ _tag: "ElectPreferred", topicId, partition })
-  if (errorCode !== ErrorCode.NONE) {
-    return result(partition, errorCode, "The preferred replica cannot take over now: it is gone, or behind.")
-  }
-  const done = yield* Effect.timeoutOption(preferredLeads(store, topicId, partition), timeoutMs)
+  const errorCode = yield* order({ _tag: election.order, topicId, partition })
+  if (errorCode === ErrorCode.ELECTION_NOT_NEEDED)
+    return result(partition, errorCode, "Its leader was elected meanwhile.")
+  if (errorCode !== ErrorCode.NONE) return result(partition, errorCode, election.refused)
+  const done = yield* Effect.timeoutOption(elected(store, election, topicId, partition), timeoutMs)
   return done._tag === "Some"
     ? result(partition, ErrorCode.NONE, null)
-    : result(partition, ErrorCode.REQUEST_TIMED_OUT, "The preferred replica has not taken over yet.")
+    : result(partition, ErrorCode.REQUEST_TIMED_OUT, election.late)
 })
 
-const preferredLeads = (store: MetadataStore["Service"], topicId: string, partition: number): Effect.Effect<void> =>
+const elected = (
+  store: MetadataStore["Service"],
+  { isDone }: Election,
+  topicId: string,
+  partition: number
+): Effect.Effect<void> =>
   Effect.callback((resume) => {
     let unsubscribe = () => {}
     const look = () => {
       const found = store.image().topicById(topicId)?.partitions[partition]
       // A topic that is gone needs no leader.
-      if (found !== undefined && found.leader !== found.replicas[0]) return
+      if (found !== undefined && !isDone(found)) return
       unsubscribe()
       resume(Effect.void)
     }

@@ -12,6 +12,7 @@ import { REPLICA_SCENES } from "./replicas.ts"
 import { type Play, playScene } from "./Scene.ts"
 import { SNAPSHOT_SCENES } from "./snapshots.ts"
 import { TRANSACTION_SCENES } from "./transactions.ts"
+import { UNCLEAN_SCENES } from "./unclean.ts"
 
 export const SCENES: ReadonlyArray<Play> = [
   ...NODE_SCENES,
@@ -24,7 +25,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...SNAPSHOT_SCENES,
   ...EMPTY_DISK_SCENES,
   ...FORMATION_SCENES,
-  ...FORMER_LIFE_SCENES
+  ...FORMER_LIFE_SCENES,
+  ...UNCLEAN_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {

@@ -1,0 +1,56 @@
+/** A partition has lost the majority of its replicas, and an operator asks for a leader all the same. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
+import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { Context, Effect } from "effect"
+import type { Play, Scene } from "./Scene.ts"
+
+const TOPIC = "t"
+
+const write = (scene: Scene): void => {
+  scene.ask("a record", (kafka) =>
+    Effect.flatMap(makeProducer(kafka, { idempotent: true }), (producer) =>
+      producer.send(TOPIC, 0, [{ value: new Uint8Array(100) }])
+    )
+  )
+}
+
+const electAt = (scene: Scene, node: number): number => {
+  const request = { electionType: 1, topicPartitions: [{ topic: TOPIC, partitions: [0] }], timeoutMs: 2_000 }
+  const answer = scene.finish(
+    "the election",
+    Effect.flatMap(scene.connection(node), (connection) => connection.request(ElectLeadersApi, request, 3_000))
+  )
+  return answer.replicaElectionResults[0]!.partitionResult[0]!.errorCode
+}
+
+const onRequest = (scene: Scene): void => {
+  const { cluster, controller } = scene
+  const [first, second, behind, other] = scene.othersThan(controller) as [number, number, number, number]
+  const placed = () => Context.get(cluster.node(other).services!, MetadataStore).image().topic(TOPIC)!.partitions[0]!
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, assignments: [[first, second, behind]] }))
+  write(scene)
+  scene.pass(200)
+  cluster.node(behind).crash("killed")
+  write(scene)
+  scene.must("none is needed while one leads", electAt(scene, other) === ErrorCode.ELECTION_NOT_NEEDED)
+  cluster.node(first).crash("killed")
+  cluster.node(behind).start()
+  cluster.node(second).crash("killed")
+  scene.until("nobody leads", () => placed().leader === -1 && cluster.node(behind).services !== undefined)
+  scene.pass(10_000)
+  scene.must("nobody is elected unasked", placed().leader === -1)
+  scene.must("the election is made", electAt(scene, other) === ErrorCode.NONE)
+  scene.must("the one that lives leads when that is answered", placed().leader === behind && placed().unclean)
+  cluster.node(first).start()
+  write(scene)
+  scene.pass(200)
+  const ends = [first, behind].map((node) => scene.partition(node, TOPIC)!.logEndOffset)
+  scene.must(`what it lacked is gone from the one that comes back, not ${ends}`, String(ends) === "2,2")
+}
+
+export const UNCLEAN_SCENES: ReadonlyArray<Play> = [
+  { name: "an unclean election is made when an operator asks for it", nodes: 5, play: onRequest }
+]
