@@ -48,7 +48,7 @@ export class Evacuation {
     this.#followAbsences()
     this.#lookAgain()
     const forgotten = [...this.#leaving].filter((node) => !image.brokers.has(node) && this.#isCountedOn(node))
-    const leaving = new Set([...image.brokers.keys(), ...forgotten].filter((node) => isLeaving(image, node)))
+    const leaving = new Set([...[...image.brokers.keys()].filter((node) => isLeaving(image, node)), ...forgotten])
     const isNews = leaving.size !== this.#leaving.size || [...leaving].some((node) => !this.#leaving.has(node))
     this.#leaving = leaving
     this.#dueMs = leaving.size === 0 ? Number.POSITIVE_INFINITY : Math.min(this.#dueMs, nowMs)
@@ -72,7 +72,10 @@ export class Evacuation {
     this.#noted.clear()
   }
 
-  /** Before anybody else looks at the partition: a command that was decided early may have placed it on a node that is forgotten. */
+  /**
+   * Before anybody else looks at the partition: a command that was decided early may have placed it on a node that is forgotten. Whatever
+   * that one's standing is: UnregisterBroker sets none.
+   */
   notice({ image: { replicas, target } }: Tracked): void {
     for (const node of replicas) this.#noticeNode(node)
     for (const node of target) this.#noticeNode(node)
@@ -80,7 +83,7 @@ export class Evacuation {
 
   #noticeNode(node: number): void {
     const { image, nowMs } = this.#work
-    if (image.brokers.has(node) || this.#leaving.has(node) || !isLeaving(image, node)) return
+    if (image.brokers.has(node) || this.#leaving.has(node)) return
     this.#leaving = new Set([...this.#leaving, node])
     this.#dueMs = Math.min(this.#dueMs, nowMs)
   }

@@ -111,6 +111,9 @@ export class Scenario {
       case "leave":
         for (const word of words) this.#apply(standingCommand(Number(word), "leaving"))
         return
+      case "unregister":
+        for (const word of words) this.#apply({ _tag: "UnregisterNode", nodeId: Number(word) })
+        return
       case "activate":
         for (const other of this.#controllers.values()) other.deactivate()
         this.#current = words[0] ?? this.#current
