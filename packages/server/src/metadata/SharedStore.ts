@@ -5,6 +5,7 @@
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { acksOf, type MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
+import { refusedAdmission } from "@chronik-effect/core/metadata/Admission.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { firstIdOf } from "@chronik-effect/core/metadata/Incarnation.ts"
@@ -89,6 +90,18 @@ const proposerOf =
     Queue.offerUnsafe(mailbox, { _tag: "Propose", waiter })
   }
 
+/** A refusal ends at this node's image: who asks again has that, and decides otherwise. */
+const admitting =
+  (state: State, log: SharedLog, propose: SharedStore["proposeHere"]): SharedStore["proposeHere"] =>
+  (command, ended) => {
+    const { image } = state
+    const refusal = refusedAdmission(image, command)
+    if (refusal === undefined) return propose(command, ended)
+    // A leader that has just started may not know yet of a node that is there.
+    if (log.isSettledBelow(image.offset)) ended(ErrorCode.NONE, refusal, image.offset)
+    else ended(ErrorCode.NOT_CONTROLLER, null, -1)
+  }
+
 export const makeShared = (
   host: StoreHost,
   log: SharedLog,
@@ -107,7 +120,7 @@ export const makeShared = (
     {
       leads: log.leads,
       leader: log.leader,
-      writeHere: proposerOf(state, mailbox, policy),
+      writeHere: admitting(state, log, proposerOf(state, mailbox, policy)),
       whenApplied
     }
   )

@@ -8,6 +8,7 @@ import { GROUP_SCENES } from "./groups.ts"
 import { METADATA_SCENES } from "./metadata.ts"
 import { MOVE_SCENES } from "./moves.ts"
 import { NODE_SCENES } from "./nodes.ts"
+import { REMOVAL_SCENES } from "./removals.ts"
 import { REPLICA_SCENES } from "./replicas.ts"
 import { type Play, playScene } from "./Scene.ts"
 import { SNAPSHOT_SCENES } from "./snapshots.ts"
@@ -26,7 +27,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...EMPTY_DISK_SCENES,
   ...FORMATION_SCENES,
   ...FORMER_LIFE_SCENES,
-  ...UNCLEAN_SCENES
+  ...UNCLEAN_SCENES,
+  ...REMOVAL_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {
