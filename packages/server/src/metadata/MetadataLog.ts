@@ -232,8 +232,10 @@ const serviceOf = (
       Effect.suspend(() => {
         // A leader's snapshot may overtake it at any time. The machine knows of that one before the disk has it.
         const isOvertaken = () => endOffset <= shell.raft.firstIndex
-        if (isOvertaken()) return outlet.covers(endOffset)
-        const snapshot = { endOffset, ...shell.headerAt(endOffset - 1), payload }
+        // That one may wait for room for its term, which only this one can make.
+        const header = isOvertaken() ? shell.formerHeaderAt(endOffset - 1) : shell.headerAt(endOffset - 1)
+        if (header === undefined || endOffset <= outlet.snapshotOffset) return outlet.covers(endOffset)
+        const snapshot = { endOffset, ...header, payload }
         return Effect.map(files.save(snapshot), () => {
           if (endOffset <= outlet.snapshotOffset) return
           outlet.keep(snapshot)

@@ -79,6 +79,12 @@ interface Written {
   readonly endAddress: number
 }
 
+/** What a snapshot has to say of the log. */
+interface Header {
+  readonly term: number
+  readonly configuration: Configuration
+}
+
 /** After so long of applying, others have their turn: one that campaigns or beats must not wait for a fail-over's commands. */
 const SLICE_MS = 5
 
@@ -104,6 +110,8 @@ export class RaftShell {
   #voteAddress: number
   /** The snapshot of the first write that waits: being saved, or saved. */
   #snapshotSaved: boolean | undefined
+  /** Of the last entry that was handed out: the machine forgets it as soon as it has a leader's snapshot. */
+  #lastHanded: { readonly index: number; readonly header: Header } | undefined
   /** Spent on applying since others last had their turn, over all inputs: one read of a socket may bring many. */
   #appliedMs = 0
   #applies = true
@@ -226,12 +234,17 @@ export class RaftShell {
   }
 
   /** What a snapshot of everything up to `index` has to say of the log. The index was handed out. */
-  headerAt(index: number): { readonly term: number; readonly configuration: Configuration } {
+  headerAt(index: number): Header {
     const term = this.raft.termAt(index)
     const configuration = this.raft.configurationAt(index)
     assert(index <= this.raft.appliedIndex, "a snapshot is taken of what has been applied")
     assert(term !== undefined && configuration !== undefined, "a snapshot is newer than the one before")
     return { term, configuration }
+  }
+
+  /** The same behind a leader's snapshot, where the applier has not got that one yet. */
+  formerHeaderAt(index: number): Header | undefined {
+    return this.#lastHanded?.index === index ? this.#lastHanded.header : undefined
   }
 
   /** A snapshot up to `index` is durable: the log may forget what it covers. */
@@ -401,6 +414,7 @@ export class RaftShell {
         if (last === this.#recoveredIndex) continue
         assert(entries.length === 0, "a snapshot is handed out before the entries behind it")
         this.raft.applied(last)
+        this.#lastHanded = undefined
         this.#ports.restored(one.snapshot)
       } else {
         const { index, kind, payload } = one.entry
@@ -410,6 +424,8 @@ export class RaftShell {
     }
     // Before it is handed out: whoever is woken by that may save a snapshot of it at once.
     this.raft.applied(last)
-    if (entries.length > 0) this.#ports.committed(entries)
+    if (entries.length === 0) return
+    this.#lastHanded = { index: last, header: this.headerAt(last) }
+    this.#ports.committed(entries)
   }
 }

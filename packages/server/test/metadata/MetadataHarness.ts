@@ -1,6 +1,7 @@
 /** A node that has nothing but its metadata: over the real WAL, or over a log that the test commits by hand. Tests only. */
 import type { Command, CreateTopic } from "@chronik-effect/core/metadata/Command.ts"
 import type { Member } from "@chronik-effect/core/raft/Entry.ts"
+import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
 import { NodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { type LogSink, MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
@@ -33,6 +34,8 @@ export const startNode = (
     readonly wal?: Partial<WalOptions>
     readonly clusterId?: string
     readonly self?: Member
+    /** The other voters. What is sent to them is lost, and they say what the test lets them say. */
+    readonly others?: ReadonlyArray<Member>
   } = {}
 ) =>
   Effect.gen(function* () {
@@ -51,8 +54,16 @@ export const startNode = (
       WalLayer.layer({ directory: `${DATA}/wal`, durability: "durable", ...SMALL, ...options.wal }),
       NodeConfig.layer(options.config ?? {})
     ).pipe(Layer.provideMerge(Layer.mergeAll(Layer.succeed(Disk, disk), Layer.succeed(WalEvents, events))))
+    const own = { directory: `${DATA}/metadata`, self: options.self ?? SELF }
+    const bootstrap = { voters: [own.self, ...(options.others ?? [])], learners: [] }
+    const Log =
+      options.others === undefined
+        ? MetadataLog.layerSingle(own)
+        : MetadataLog.layerShared({ ...own, bootstrap, network: { send: () => {} } }).pipe(
+            Layer.provide(Deadlines.layer)
+          )
     const all = MetadataStore.layer({ clusterId: options.clusterId ?? CLUSTER }).pipe(
-      Layer.provideMerge(MetadataLog.layerSingle({ directory: `${DATA}/metadata`, self: options.self ?? SELF })),
+      Layer.provideMerge(Log),
       Layer.provideMerge(below)
     )
     const built = yield* Effect.exit(Layer.buildWithScope(all, scope))

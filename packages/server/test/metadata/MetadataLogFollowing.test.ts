@@ -1,0 +1,45 @@
+import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
+import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
+import { EntryKind, type Member } from "@chronik-effect/core/raft/Entry.ts"
+import type { SnapshotChunk } from "@chronik-effect/core/raft/Message.ts"
+import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { describe, expect, it } from "@effect/vitest"
+import { Effect } from "effect"
+import { CLUSTER, creation, SELF, startNode } from "./MetadataHarness.ts"
+import { fillLog, recycle } from "./MetadataWal.ts"
+
+const LEADER: Member = { node: 2, directoryId: "directory-2" }
+const INDEX = 100
+const PAYLOAD = encodeSnapshot(emptyImage(CLUSTER).with({ offset: INDEX + 1 }))
+
+const whole = (term: number): SnapshotChunk => ({
+  _tag: "SnapshotChunk",
+  from: LEADER,
+  to: SELF,
+  term,
+  round: 1,
+  snapshotIndex: INDEX,
+  snapshotTerm: term,
+  configuration: { voters: [SELF, LEADER], learners: [] },
+  offset: 0,
+  totalBytes: PAYLOAD.length,
+  bytes: PAYLOAD
+})
+
+describe("a leader's snapshot", () => {
+  it.live("of a new term gets room in a WAL that is full to its end", () =>
+    Effect.gen(function* () {
+      const node = yield* startNode(DiskMemory.make(), { others: [LEADER], wal: { segmentsMax: 3 } })
+      const entries = [{ index: 1, term: 1, kind: EntryKind.Command, payload: encodeCommand(creation("t", 1)) }]
+      const envelope = { from: LEADER, to: SELF, term: 1, round: 1 }
+      node.log.shared!.step({ _tag: "Append", ...envelope, previousIndex: 0, previousTerm: 0, entries, commit: 1 })
+      yield* node.store.awaitOffset(2)
+      yield* fillLog(node)
+      node.log.shared!.step(whole(2))
+      yield* recycle(node)
+      yield* node.store.awaitOffset(INDEX + 1)
+      yield* node.close
+    })
+  )
+})
