@@ -111,6 +111,7 @@ export function onSnapshotChunk(p: Participant, m: SnapshotChunk): void {
   const held = p.log.termAt(m.snapshotIndex)
   if (m.snapshotIndex <= p.log.commitIndex || held === m.snapshotTerm) alreadyHeld(p, m)
   else if (m.totalBytes <= p.options.snapshotBytesMax) assemble(p, m)
+  else following.refusedSnapshotBytes = m.totalBytes
   answerLeader(p)
 }
 

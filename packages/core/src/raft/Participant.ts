@@ -41,6 +41,8 @@ export interface Following {
   owedSnapshotIndex: number
   /** The snapshot that is coming in. */
   assembly: Assembly | undefined
+  /** Size of the last snapshot of this leader that was beyond `snapshotBytesMax`; 0: there was none. */
+  refusedSnapshotBytes: number
 }
 
 const nobodyFollowed = (): Following => ({
@@ -52,7 +54,8 @@ const nobodyFollowed = (): Following => ({
   owedMismatch: null,
   owedChunk: undefined,
   owedSnapshotIndex: 0,
-  assembly: undefined
+  assembly: undefined,
+  refusedSnapshotBytes: 0
 })
 
 export class Participant {

@@ -150,6 +150,12 @@ export class Raft {
   get snapshotWanted(): boolean {
     return snapshotWanted(this.#p)
   }
+  /** The leader of this term has offered a snapshot that is too large to be taken. */
+  get refusedSnapshot(): { readonly bytes: number; readonly bytesMax: number } | undefined {
+    const { following, options } = this.#p
+    const bytes = following.refusedSnapshotBytes
+    return bytes === 0 ? undefined : { bytes, bytesMax: options.snapshotBytesMax }
+  }
   /** Leader, and an entry of its own term is committed. */
   get leaderReady(): boolean {
     return this.#p.leaderReady

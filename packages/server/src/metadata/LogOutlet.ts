@@ -55,7 +55,11 @@ export const storedOf = ({ index, ...rest }: Snapshot): SnapshotFile.StoredSnaps
 interface OutletPeers {
   readonly network: LogNetwork
   readonly saves: Queue.Enqueue<Save>
+  /** Goes into the node's log as an error. */
+  readonly report: (sentence: string) => void
 }
+
+const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1024 ** 2)} MiB`
 
 /** What comes out of the machine, and who waits for it. */
 export class Outlet implements ShellPorts {
@@ -70,6 +74,8 @@ export class Outlet implements ShellPorts {
   #raft: Raft | undefined
   #alarm: Alarm | undefined
   #leader: Member | undefined
+  /** The last term in which a snapshot was said to be too large: its leader offers it again and again. */
+  #refusedInTerm = 0
   /** The newest one; with its bytes only where a peer may ask for them. */
   #snapshot: SnapshotFile.StoredSnapshot | undefined
   snapshotOffset = 0
@@ -164,10 +170,19 @@ export class Outlet implements ShellPorts {
 
   rests(nextDeadlineMs: number): void {
     this.#alarm?.set(nextDeadlineMs)
+    if (this.#raft !== undefined) this.#reportRefusal(this.#raft)
     const leader = this.#raft?.leader
     if (leader === this.#leader) return
     this.#leader = leader
     this.#sink?.leaderChanged?.()
+  }
+
+  #reportRefusal({ refusedSnapshot, term, leader }: Raft): void {
+    if (refusedSnapshot === undefined || leader === undefined || term === this.#refusedInTerm) return
+    this.#refusedInTerm = term
+    this.#peers?.report(
+      `This node cannot follow the metadata: it needs the snapshot of node ${leader.node}, which has ${mebibytes(refusedSnapshot.bytes)}, and takes none above ${mebibytes(refusedSnapshot.bytesMax)}. Delete topics, ACLs or configs that are not needed; it goes on by itself with the first snapshot that is small enough.`
+    )
   }
 
   stalled(): void {

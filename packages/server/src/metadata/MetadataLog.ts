@@ -146,7 +146,9 @@ const makeShared = Effect.fnUntraced(function* (options: {
   const seed = yield* Random.nextIntBetween(0, 2 ** 32 - 1)
   const stalls = yield* Queue.sliding<void>(1)
   const saves = yield* Queue.unbounded<Save>()
-  const outlet = new Outlet(stalls, log.snapshot, { network, saves })
+  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const report = (sentence: string) => void runFork(Effect.logError(sentence))
+  const outlet = new Outlet(stalls, log.snapshot, { network, saves, report })
   const source = { read: (index: number, at: number, maxBytes: number) => outlet.readSnapshot(index, at, maxBytes) }
   const raftOptions = { ...defaultRaftOptions(self), ...PATIENCE, ...network.options }
   const raft = new Raft(raftOptions, log.recovered, source, new Prng(seed), nowMillis())

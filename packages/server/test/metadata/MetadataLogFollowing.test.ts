@@ -5,7 +5,7 @@ import { EntryKind, type Member } from "@chronik-effect/core/raft/Entry.ts"
 import type { SnapshotChunk } from "@chronik-effect/core/raft/Message.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { describe, expect, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Logger } from "effect"
 import { CLUSTER, creation, SELF, startNode } from "./MetadataHarness.ts"
 import { fillLog, recycle } from "./MetadataWal.ts"
 
@@ -28,6 +28,19 @@ const whole = (term: number): SnapshotChunk => ({
 })
 
 describe("a leader's snapshot", () => {
+  it.live("that is too large is spoken of once, and a smaller one is taken", () => {
+    const lines: Array<string> = []
+    const logger = Logger.make(({ logLevel, message }) => void lines.push(`${logLevel}: ${message}`))
+    return Effect.gen(function* () {
+      const node = yield* startNode(DiskMemory.make(), { others: [LEADER] })
+      for (let i = 0; i < 50; i++) node.log.shared!.step({ ...whole(1), totalBytes: 1536 * 1024 * 1024 - i })
+      node.log.shared!.step(whole(1))
+      yield* node.store.awaitOffset(INDEX + 1)
+      expect(lines).toEqual([expect.stringMatching(/^Error: .* node 2, .* 1536 MiB.* 1024 MiB\. Delete /)])
+      yield* node.close
+    }).pipe(Effect.provide(Logger.layer([logger])))
+  })
+
   it.live("of a new term gets room in a WAL that is full to its end", () =>
     Effect.gen(function* () {
       const node = yield* startNode(DiskMemory.make(), { others: [LEADER], wal: { segmentsMax: 3 } })
