@@ -29,7 +29,7 @@ import { Flights } from "./Flights.ts"
 import { HostedReplica, type ReplicaShell } from "./HostedReplica.ts"
 import type { NodeHost } from "./NodeHost.ts"
 import { ReplicaTimers } from "./ReplicaTimers.ts"
-import { hasReports, reportsOf, Telling } from "./Reports.ts"
+import { hasReports, isAhead, reportsOf, Telling } from "./Reports.ts"
 
 export type PromiseReply = (
   answer:
@@ -465,7 +465,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   /** The controller knows nothing: it is another one, or what it was told may be lost. */
   reportAll(): void {
-    this.#telling.everything(hasReports)
+    this.#telling.everything(hasReports, isAhead)
   }
 
   /** Who did not answer is asked ever more seldom, and is missing from every quorum until he is: not so a node that is back. */

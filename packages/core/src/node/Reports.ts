@@ -12,9 +12,12 @@ import type { HostedReplica } from "./HostedReplica.ts"
 const sameMembers = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): boolean =>
   a.length === b.length && a.every((node) => b.includes(node))
 
+/** It has promised beyond its epoch: its partition may stand still until a controller knows of that (rule 12). */
+export const isAhead = <D>({ replica }: HostedReplica<D>): boolean => replica.ahead > replica.epoch
+
 /** False for a follower at rest: `reportsOf` has nothing of it. */
-export const hasReports = <D>({ replica, reports }: HostedReplica<D>): boolean =>
-  reports.size > 0 || replica.role === "leader" || replica.ahead > replica.epoch
+export const hasReports = <D>(hosted: HostedReplica<D>): boolean =>
+  hosted.reports.size > 0 || hosted.replica.role === "leader" || isAhead(hosted)
 
 export const reportsOf = <D>(
   hosted: Iterable<HostedReplica<D>>,
@@ -74,8 +77,11 @@ export class Telling<H> {
   }
 
   /** Somebody else asks, who knows nothing. He is told a heartbeat at a time: he has a fail-over to see to first. */
-  everything(speaks: (replica: H) => boolean): void {
-    for (const replica of this.#all()) if (speaks(replica)) this.#routine.add(replica)
+  everything(speaks: (replica: H) => boolean, isUrgent: (replica: H) => boolean = () => false): void {
+    for (const replica of this.#all()) {
+      if (isUrgent(replica)) this.#untold.add(replica)
+      else if (speaks(replica)) this.#routine.add(replica)
+    }
   }
 
   next(): ReadonlySet<H> {

@@ -107,3 +107,17 @@ it("an answer that comes between the ends of a peer's connections does not stand
   while (hosting.pump());
   expect(asked.size).toBe(PARTITIONS)
 })
+
+it("a new controller hears of half an election with the first heartbeat, however many partitions are led", () => {
+  const hosting = leaderOfAll(nobody)
+  const partition = PARTITIONS - 1
+  while (hosting.pump());
+  hosting.promise("t".repeat(22), partition, 1, nobody)
+  while (hosting.pump());
+  // The controller that has asked for the promise is told all there is.
+  for (let heartbeat = 0; heartbeat < 10; heartbeat++) hosting.reports()
+  hosting.reportAll()
+  expect(hosting.reports()).toContainEqual(
+    expect.objectContaining({ partition, report: { _tag: "PromiseAhead", promised: 1 } })
+  )
+})
