@@ -8,7 +8,7 @@ import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
-import { isFree } from "./Ports.ts"
+import { takePort } from "./Ports.ts"
 
 const ENTRY = resolve(import.meta.dirname, "../../packages/cli/bin/chronik-effect.js")
 /** Where systems take no ports for outgoing connections, which would be in the way of a node that comes back. */
@@ -36,15 +36,10 @@ export interface Status {
   readonly behind: ReadonlyArray<unknown>
 }
 
-/** Given out by this process: a cluster that starts takes its ports a moment later. */
-const given = new Set<number>()
-
 const freeRange = async (count: number): Promise<number> => {
   for (let first = PORTS.first + (process.pid % 700) * 10; first < PORTS.last; first += 10) {
-    if (given.has(first)) continue
-    given.add(first)
     const wanted = Array.from({ length: count }, (_, i) => DISTANCES.map((distance) => first + i + distance)).flat()
-    if ((await Promise.all(wanted.map(isFree))).every((free) => free)) return first
+    if ((await Promise.all(wanted.map(takePort))).every((taken) => taken)) return first
   }
   throw new Error("no free ports")
 }
