@@ -11,6 +11,7 @@ export default defineConfig({
     // A limit for what hangs, not a measure: tests that start brokers share two cores.
     testTimeout: 120_000,
     hookTimeout: 120_000,
+    expect: { poll: { timeout: 30_000 } },
     pool: "forks",
     maxWorkers: 2,
     reporters: ["default", new ClosingLine()]

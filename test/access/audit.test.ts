@@ -6,6 +6,7 @@ import { expect, it, vi } from "vitest"
 import { openNode } from "../badinput/OpenNode.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { batchOf, createTopic, produce } from "../badinput/Requests.ts"
+import { IN_TIME } from "../support/Time.ts"
 
 interface Line {
   readonly message: string
@@ -40,7 +41,7 @@ it("the log says who changed what and who wanted what he may not, and no secret"
   for (let times = 0; times < 3; times++) {
     expect((await produce(peer, topic, batchOf(["v"]))).errorCode).toBe(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   }
-  await vi.waitFor(() => expect(audit()).toHaveLength(4))
+  await vi.waitFor(() => expect(audit()).toHaveLength(4), IN_TIME)
   expect(audit()).toEqual([
     "audit: User:ANONYMOUS from 127.0.0.1: CreateTopics orders: done",
     "audit: User:ANONYMOUS from 127.0.0.1: IncrementalAlterConfigs topic orders (retention.ms): done",

@@ -15,6 +15,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { createTopic } from "../badinput/Requests.ts"
+import { IN_TIME } from "../support/Time.ts"
 import { SAMPLES, type Sample } from "./Samples.ts"
 
 const AUTHORIZATION: ReadonlySet<number> = new Set([
@@ -68,7 +69,7 @@ beforeAll(async () => {
       expect(commit.topics[0]!.partitions[0]!.errorCode).toBe(ErrorCode.NONE)
       const producer = { transactionalId: name, transactionTimeoutMs: 10_000 }
       expect((await peer.call(InitProducerIdApi, 4, producer)).errorCode).toBe(ErrorCode.NONE)
-    })
+    }, IN_TIME)
   }
   await change({ _tag: "DeleteAcls", acls: ALL })
 })

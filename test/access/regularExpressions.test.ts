@@ -10,6 +10,7 @@ import { expect, it, vi } from "vitest"
 import { openNode } from "../badinput/OpenNode.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { createTopic } from "../badinput/Requests.ts"
+import { IN_TIME } from "../support/Time.ts"
 
 const allow = (resourceType: number, resourceName: string, operation: number): Acl => ({
   resourceType,
@@ -36,5 +37,5 @@ it("finds the topics that the member may describe", async () => {
     const answer = await peer.call(ConsumerGroupHeartbeatApi, 1, { ...joining, subscribedTopicRegex: "pay-.*" })
     expect(answer.errorCode).toBe(ErrorCode.NONE)
     expect(answer.assignment?.topicPartitions.map((topic) => topic.topicId)).toEqual([topicId])
-  })
+  }, IN_TIME)
 })

@@ -24,6 +24,7 @@ import {
   type DescribeGroupsResponse
 } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { expect, vi } from "vitest"
+import { IN_TIME } from "../support/Time.ts"
 import { Peer } from "./Peer.ts"
 import { utf8 } from "./Requests.ts"
 
@@ -173,7 +174,7 @@ export const stableGroup = async (
   for (const [i, follower] of followers.entries()) await follower.joinOnce(more[i + 1])
   const joins = followers.map((follower, i) => follower.joinOnce(more[i + 1]))
   if (joins.length > 0) {
-    await vi.waitFor(async () => expect((await leader.describe()).members.length).toBe(count), { interval: 5 })
+    await vi.waitFor(async () => expect((await leader.describe()).members.length).toBe(count), IN_TIME)
     await Promise.all([leader.joinOnce(more[0]), ...joins])
   }
   const shares = Object.fromEntries(clients.map((client, i) => [client.memberId, utf8(`share ${i}`)]))

@@ -6,6 +6,7 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
+import { IN_TIME } from "../support/Time.ts"
 import { type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import { batchesIn, batchOf, createTopic, fetchOne, produce, sequenced } from "./Requests.ts"
@@ -45,7 +46,7 @@ describe("configs at work", () => {
       resources: [{ resourceType: BROKER, resourceName: "", configs }],
       validateOnly: false
     })
-    await vi.waitFor(async () => expect((await produce(peer, topic, sequenced(7, 9))).errorCode).toBe(0))
+    await vi.waitFor(async () => expect((await produce(peer, topic, sequenced(7, 9))).errorCode).toBe(0), IN_TIME)
   })
 
   test("fetch.max.bytes bounds an answer, which still holds one whole batch", async () => {

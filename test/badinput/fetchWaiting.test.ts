@@ -9,6 +9,7 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest"
+import { IN_TIME } from "../support/Time.ts"
 import { expectNothingLeft, type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import {
@@ -223,7 +224,8 @@ describe("the price of waiting", () => {
     ]
     for (const waiter of waiters) await waiter.flushed()
     // Who asks at once is behind them on the loop; what has not been read from their sockets yet has not parked.
-    await vi.waitFor(() => expect(parkedAt(busy) + parkedAt(idle[0]!) + parkedAt(idle[2]!)).toBe(1000 + 600 + 600))
+    const parked = () => parkedAt(busy) + parkedAt(idle[0]!) + parkedAt(idle[2]!)
+    await vi.waitFor(() => expect(parked()).toBe(1000 + 600 + 600), IN_TIME)
     expect(read).not.toHaveBeenCalled()
     for (let i = 0; i < 90; i++) await put(busy, 1000)
     expect(read).not.toHaveBeenCalled()

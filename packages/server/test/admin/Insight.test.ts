@@ -2,6 +2,7 @@
 import * as http from "node:http"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
+import { IN_TIME } from "../../../../test/support/Time.ts"
 import type { RunningNode } from "../../src/observe/StartReport.ts"
 import { ANY_PORT, ask, call, startNode } from "./Node.ts"
 
@@ -106,7 +107,7 @@ describe("what goes on inside", () => {
     await vi.waitFor(async () => {
       const [trace] = (await done("Traces", { order: "last", api: "produce", limit: 1 })) as ReadonlyArray<unknown>
       expect(trace).toMatchObject({ api: "Produce", topic: "orders", clientId: "kafkajs", error: null })
-    })
+    }, IN_TIME)
     await producer.disconnect()
   })
 

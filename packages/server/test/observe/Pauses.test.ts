@@ -1,6 +1,7 @@
 import { LoopWatch } from "@chronik-effect/server/observe/LoopWatch.ts"
 import { PauseRing, Pauses } from "@chronik-effect/server/observe/Pauses.ts"
 import { expect, it, vi } from "vitest"
+import { IN_TIME } from "../../../../test/support/Time.ts"
 
 const MS = 1_000
 
@@ -38,12 +39,12 @@ it("the loop is watched while there is something to do, and a loop that stood st
   const watch = new LoopWatch()
   expect(watch.isRunning).toBe(false)
   watch.touch()
-  await vi.waitFor(() => expect(watch.delays.count).toBeGreaterThan(0))
+  await vi.waitFor(() => expect(watch.delays.count).toBeGreaterThan(0), IN_TIME)
   const from = performance.now()
   while (performance.now() - from < 60);
   await vi.waitFor(() => {
     const [pause] = watch.pauses.between(from * MS, (from + 60) * MS).filter(({ kind }) => kind === "event-loop")
     expect(pause!.toMicros - pause!.fromMicros).toBeGreaterThan(50 * MS)
-  })
-  await vi.waitFor(() => expect(watch.isRunning).toBe(false), { timeout: 20_000 })
+  }, IN_TIME)
+  await vi.waitFor(() => expect(watch.isRunning).toBe(false), IN_TIME)
 })
