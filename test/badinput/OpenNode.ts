@@ -7,8 +7,9 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { layer } from "@chronik-effect/server/Standalone.ts"
-import { Context, Effect, Exit, Layer, Scope } from "effect"
+import { Clock, Context, Effect, Exit, Layer, Scope } from "effect"
 import { expect, vi } from "vitest"
+import { runningClock } from "../support/Time.ts"
 
 export interface OpenNode extends AsyncDisposable {
   readonly port: number
@@ -20,6 +21,7 @@ export interface OpenNode extends AsyncDisposable {
   readonly errors: ReadonlyArray<string>
 }
 
+/** Its deadlines leave out the time in which the machine stands still: a short session or a quota does not run out under the test. */
 export const openNode = async (
   broker: Readonly<Record<string, string>> = {},
   logLevel: "error" | "info" = "error"
@@ -35,7 +37,9 @@ export const openNode = async (
     logLevel,
     broker: new Map(Object.entries(broker))
   })
-  const services = await Effect.runPromise(Layer.build(node).pipe(Scope.provide(scope)))
+  const services = await Effect.runPromise(
+    Layer.build(node).pipe(Scope.provide(scope), Effect.provideService(Clock.Clock, runningClock()))
+  )
   const listener = Context.get(services, KafkaListener)
   return {
     port: listener.port,

@@ -13,19 +13,19 @@ import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_Delet
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import { DescribeClientQuotasApi } from "@chronik-effect/core/protocol/messages/48_DescribeClientQuotas.ts"
 import { AlterClientQuotasApi } from "@chronik-effect/core/protocol/messages/49_AlterClientQuotas.ts"
-import { type Broker, startBroker } from "chronik-effect/testing"
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { type OpenNode, openNode } from "./OpenNode.ts"
 import { ConnectionClosed, Peer } from "./Peer.ts"
 import { batchesIn, batchOf, createTopic, fetchRequest, latestOffset, produceRequest, type Topic } from "./Requests.ts"
 
-let broker: Broker
+let broker: OpenNode
 let root: Peer
 let names = 0
 const opened: Array<Peer> = []
 
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await openNode()
   root = await Peer.connect(broker.port)
   root.clientId = "root"
 })
@@ -34,7 +34,7 @@ afterEach(() => {
 })
 afterAll(async () => {
   root[Symbol.dispose]()
-  await broker.close()
+  await broker[Symbol.asyncDispose]()
 })
 
 type Entity = ReadonlyArray<readonly [type: string, name: string | null]>
@@ -145,7 +145,7 @@ describe("consumer_byte_rate", () => {
 
   test("in every version a fetch that would be too much is empty at once, and the next one gets it after the pause", async () => {
     const topic = await filled(2, 55_000)
-    for (const version of [4, 7, 8, 12, 16]) {
+    const inVersion = async (version: number) => {
       const client = await limited({ consumer_byte_rate: 10_000 })
       const one = (offset: number) => fetchRequest([topic], { offset, partitionMaxBytes: 1, maxWaitMs: 20_000 })
       const first = await client.call(FetchApi, version, one(0))
@@ -157,6 +157,7 @@ describe("consumer_byte_rate", () => {
       expect([later.throttleTimeMs, batchesIn(later.responses[0]!.partitions[0]!).length]).toEqual([0, 1])
       expect(tookMs + waitedMs).toBeGreaterThan(throttled.throttleTimeMs - 20)
     }
+    await Promise.all([4, 7, 8, 12, 16].map(inVersion))
   })
 
   test("a session outlives a throttled fetch; a full one that is throttled has none", async () => {
@@ -194,12 +195,12 @@ describe("consumer_byte_rate", () => {
 
   test("a fetch that has parked is held to the quota when it wakes", async () => {
     const topic = await freshTopic()
-    const client = await limited({ consumer_byte_rate: 100_000 })
+    const client = await limited({ consumer_byte_rate: 1_000 })
     const parked = client.call(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 20_000 }))
     const other = await clientNamed(client.clientId!)
-    const old = await filled(1, 999_000)
+    const old = await filled(1, 9_800)
     await other.call(FetchApi, 12, fetchRequest([old]))
-    await root.call(ProduceApi, 9, produceRequest(topic, batchOfBytes(20_000)))
+    await root.call(ProduceApi, 9, produceRequest(topic, batchOfBytes(9_000)))
     const answer = await parked
     expect(answer.responses).toEqual([])
     expect(answer.throttleTimeMs).toBeGreaterThan(0)

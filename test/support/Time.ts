@@ -28,11 +28,18 @@ const tick = (atMs: number): void => {
   last = now
 }
 
-/** As `performance.now()`, without the time in which this process has stood still since the first call. Never goes back. */
+const stoodUntil = (atMs: number): number => {
+  if (last === undefined || atMs - last.atMs > GAP_MS_MAX) tick(atMs)
+  return stoodMs
+}
+
+/** For how long this process has stood still since it first asked. */
+export const stoodStillMs = (): number => stoodUntil(performance.now())
+
+/** As `performance.now()`, without that. Never goes back. */
 export const runningMs = (): number => {
   const atMs = performance.now()
-  if (last === undefined || atMs - last.atMs > GAP_MS_MAX) tick(atMs)
-  return atMs - stoodMs
+  return atMs - stoodUntil(atMs)
 }
 
 /** For a node in this process: its sessions, deadlines and quotas stand still when the test that must keep up with them does. */
