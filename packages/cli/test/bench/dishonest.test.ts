@@ -27,6 +27,8 @@ async function startCheat(cheat: Cheat): Promise<FakeBroker> {
   let topic = ""
   let produced = 0
   let end = 0
+  // The run ends by this clock: after a hundred batches, however slow the machine is.
+  vi.spyOn(performance, "now").mockImplementation(() => produced)
   const append = (batch: Uint8Array): number => {
     // Not slice(): that of a Buffer is a view.
     const kept = new Uint8Array(batch)
