@@ -6,8 +6,7 @@ import * as path from "node:path"
 import { fileURLToPath } from "node:url"
 import { type ClaimOptions, claimDirectory } from "@chronik-effect/server/io/DirectoryClaim.ts"
 import { expect, it } from "@effect/vitest"
-import { Effect, Fiber } from "effect"
-import { TestClock } from "effect/testing"
+import { Clock, Duration, Effect } from "effect"
 
 const CLAIM = fileURLToPath(new URL("../../src/io/DirectoryClaim.ts", import.meta.url))
 
@@ -123,20 +122,23 @@ it.effect(
   () =>
     Effect.gen(function* () {
       const held = yield* directory
-      for (const { machine, seconds } of [
-        { machine: "two", seconds: 12 },
-        { machine: "two", seconds: 0 }
+      const clock = yield* Clock.Clock
+      for (const { machine, waitsMs } of [
+        // The silence, and two beats for one that wakes in the last moment.
+        { machine: "one", waitsMs: 12_000 },
+        { machine: "two", waitsMs: 0 }
       ]) {
-        const child = yield* holder(held, { machine: seconds > 0 ? "one" : "two", shared: true })
-        yield* killed(child)
-        const claiming = yield* Effect.forkChild(Effect.scoped(claimDirectory(held, { machine, shared: true })))
-        for (let i = 0; claiming.pollUnsafe() === undefined; i++) {
-          expect(i * 0.5).toBeLessThanOrEqual(seconds + 1)
-          // The asking of sockets takes real time, everything else the test's.
-          yield* Effect.promise(() => new Promise((next) => setTimeout(next, 20)))
-          if (seconds > 0) yield* TestClock.adjust("500 millis")
-        }
-        expect(yield* Fiber.join(claiming)).toHaveProperty("lost")
+        yield* killed(yield* holder(held, { machine, shared: true }))
+        let sleptMs = 0
+        const sleep = (duration: Duration.Duration) =>
+          Effect.sync(() => {
+            sleptMs += Duration.toMillis(duration)
+          })
+        const claim = yield* Effect.scoped(claimDirectory(held, { machine: "two", shared: true })).pipe(
+          Effect.provideService(Clock.Clock, Object.create(clock, { sleep: { value: sleep } }))
+        )
+        expect(claim).toHaveProperty("lost")
+        expect(sleptMs).toBe(waitsMs)
       }
     }),
   60_000
