@@ -7,6 +7,7 @@
  *
  *   node test/durability/killRounds.ts [--rounds 200] [--seed N] [--producers 8] [--large-every N]
  */
+import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
@@ -20,6 +21,8 @@ const TOPIC = "killed"
 const PARTITIONS = 4
 const LOAD_MS_MIN = 40
 const LOAD_MS_MAX = 400
+/** Before each kill, however little of its time the machine gave to the round. */
+const ACKNOWLEDGED_MIN = 12
 
 export interface KillReport {
   readonly rounds: number
@@ -43,6 +46,7 @@ class Load {
   readonly #bootstrap: string
   readonly #largeEvery: number
   #sent = 0
+  #onAcknowledged = (): void => {}
 
   constructor(bootstrap: string, largeEvery: number) {
     this.#bootstrap = bootstrap
@@ -52,6 +56,16 @@ class Load {
   /** Runs until `stopped` says so; a producer whose send fails ends quietly, since the broker is being killed. */
   run(producers: number, stopped: AbortSignal): Promise<unknown> {
     return Promise.all(Array.from({ length: producers }, (_, i) => this.#produce(i, stopped)))
+  }
+
+  /** Completes when so many more records are acknowledged. */
+  acknowledges(more: number): Promise<void> {
+    const due = count(this.acknowledged) + more
+    return new Promise((resolve) => {
+      this.#onAcknowledged = () => {
+        if (count(this.acknowledged) >= due) resolve()
+      }
+    })
   }
 
   async #produce(index: number, stopped: AbortSignal): Promise<void> {
@@ -74,6 +88,7 @@ class Load {
         const at = result.offsets?.[0]
         if (at === undefined) throw new Error("an acknowledgement without an offset")
         this.acknowledged[at.partition]!.set(Number(at.offset), value)
+        this.#onAcknowledged()
       }
     } catch (failure) {
       if (!stopped.aborted) throw failure
@@ -126,14 +141,13 @@ export const killRounds = async (
       const stopped = new AbortController()
       const running = load.run(producers, stopped.signal)
       const loadMs = LOAD_MS_MIN + (random.uint32() % (LOAD_MS_MAX - LOAD_MS_MIN))
-      const killAt = new Promise((resolve) => setTimeout(resolve, loadMs))
-      await Promise.race([killAt, running])
+      await Promise.race([Promise.all([pause(loadMs), load.acknowledges(ACKNOWLEDGED_MIN)]), running])
       stopped.abort()
       await broker.end("SIGKILL")
       await running
       await broker.start()
       restarts.push(broker.readyMs)
-      own.push(broker.readyMs - broker.queuedMs)
+      own.push(broker.ownMs)
       empty.push(await emptyStartMs())
       await verify(broker.bootstrap, load.acknowledged).catch((error: unknown) => {
         throw new Error(`round ${round} of seed ${seed}: ${error}\nThe broker said:\n${broker.output}`, {

@@ -48,8 +48,7 @@ const restart = async (signal: "SIGKILL" | "SIGTERM"): Promise<{ readonly wallMs
   await withClient((client) =>
     Effect.flatMap(makeProducer(client), (producer) => producer.send("many-7", 7, [{ value: new Uint8Array(10) }]))
   )
-  const elapsedMs = performance.now() - started
-  return { wallMs: elapsedMs, ownMs: elapsedMs - broker.queuedMs }
+  return { wallMs: performance.now() - started, ownMs: broker.ownMs }
 }
 
 const status = (field: string) => {

@@ -11,6 +11,7 @@ import { connect } from "node:net"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { freePort } from "./Ports.ts"
+import { runningMs } from "./Time.ts"
 
 export { freePort }
 
@@ -28,6 +29,7 @@ export class BrokerProcess {
   /** How long a start may take on a machine that others use as well. */
   readyMsMax = READY_MS_MAX
   #child: ChildProcess | undefined
+  #spawnedMs = Number.NaN
   readonly #args: ReadonlyArray<string>
   readonly #entry: string
   readonly #named: boolean
@@ -54,14 +56,18 @@ export class BrokerProcess {
     return this.#child.pid
   }
 
-  /** How long its main thread was ready to run while others had the processors: the tests of other files do not count. */
-  get queuedMs(): number {
-    const [, queuedNanos] = readFileSync(`/proc/${this.pid}/task/${this.pid}/schedstat`, "utf8").split(" ")
-    return Number(queuedNanos) / 1e6
+  /**
+   * From the last spawn until now, without the time in which the machine stood still or others had the processors that its main thread
+   * was ready to use: the tests of other files do not count. The two may overlap, so it is no less than what that thread has computed.
+   */
+  get ownMs(): number {
+    const [ranNanos, queuedNanos] = readFileSync(`/proc/${this.pid}/task/${this.pid}/schedstat`, "utf8").split(" ")
+    return Math.max(Number(ranNanos) / 1e6, runningMs() - this.#spawnedMs - Number(queuedNanos) / 1e6)
   }
 
   async start(): Promise<void> {
     const started = performance.now()
+    this.#spawnedMs = runningMs()
     const address = this.#named ? ["--kafka-port", String(this.port)] : []
     const args = [this.#entry, "serve", "--data-dir", this.dataDir, ...address, ...this.#args]
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] })
@@ -123,7 +129,7 @@ export const emptyStartMs = async (): Promise<number> => {
   const broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"])
   try {
     await broker.start()
-    return broker.readyMs - broker.queuedMs
+    return broker.ownMs
   } finally {
     await broker.dispose()
   }
