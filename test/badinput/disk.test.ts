@@ -29,6 +29,7 @@ import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/server/io/Compression.ts"
 import { afterEach, describe, expect, test, vi } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { runningMs } from "../support/Time.ts"
 import { Peer } from "./Peer.ts"
 import {
   batchesIn,
@@ -96,11 +97,11 @@ const readAll = async (peer: Peer, topic: Topic): Promise<ReadonlyArray<string>>
 }
 
 const expectServing = async (peer: Peer, topic: Topic): Promise<void> => {
-  const started = performance.now()
+  const started = runningMs()
   expect((await peer.call(ApiVersionsApi, 0, {})).errorCode).toBe(0)
   expect((await peer.call(MetadataApi, 12, { topics: [{ name: topic.name }] })).topics[0]!.errorCode).toBe(0)
   expect((await fetchOne(peer, topic)).errorCode).toBe(0)
-  expect(performance.now() - started).toBeLessThan(2000)
+  expect(runningMs() - started).toBeLessThan(2000)
 }
 
 /** The command line, run to its end: what it said and how it ended. */
@@ -442,8 +443,8 @@ test.each(["SIGINT", "SIGTERM"] as const)("%s ends within a second, whoever is c
   await peerOf(broker)
   await Promise.all(others.map((other) => other.flushed()))
   expect((await produce(peer, topic, batchOf(["last words"]))).errorCode).toBe(0)
-  const started = performance.now()
+  const started = runningMs()
   expect(await broker.end(signal)).toBe(0)
-  expect(performance.now() - started).toBeLessThan(1000)
+  expect(runningMs() - started).toBeLessThan(1000)
   expect(broker.output).not.toMatch(/defect|Error:/)
 })

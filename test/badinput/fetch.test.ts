@@ -11,6 +11,7 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { type Broker, startBroker } from "chronik-effect/testing"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { runningMs } from "../support/Time.ts"
 import { Peer } from "./Peer.ts"
 import {
   batchesIn,
@@ -318,10 +319,10 @@ describe("waiting", () => {
       waiter.reset()
       await waiter.closed
     }
-    const started = performance.now()
+    const started = runningMs()
     await produce(peer, topic, batchOf(["x"]))
     expect(baseOffsets(await fetchOne(peer, topic))).toEqual([0])
-    expect(performance.now() - started).toBeLessThan(1000)
+    expect(runningMs() - started).toBeLessThan(1000)
   })
 })
 

@@ -7,6 +7,7 @@ import { Kafka, logLevel } from "kafkajs"
 import type { Page } from "playwright-core"
 import { expect, it } from "vitest"
 import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
+import { runningMs } from "../support/Time.ts"
 import { hasBrowser, openBrowser, openPage } from "./Browser.ts"
 
 const MANY = 10_000
@@ -32,14 +33,14 @@ async function fill(node: RunningNode): Promise<void> {
 
 /** From the key to the rows, and from a word in the search to the one row that has it. */
 async function timed(page: Page, key: string, first: string, last: string): Promise<ReadonlyArray<number>> {
-  const beganMs = performance.now()
+  const beganMs = runningMs()
   await page.keyboard.press(key)
   await page.getByRole("link", { name: first, exact: true }).waitFor()
-  const openedMs = performance.now()
+  const openedMs = runningMs()
   await page.keyboard.press("/")
   await page.keyboard.insertText(last)
   await page.getByRole("link", { name: last, exact: true }).waitFor()
-  const foundMs = performance.now()
+  const foundMs = runningMs()
   await page.keyboard.press("Escape")
   return [openedMs - beganMs, foundMs - openedMs]
 }

@@ -11,6 +11,7 @@ import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { createTopic } from "../badinput/Requests.ts"
 import { firstRecord, prepare, type Target } from "../benchmark/GroupLoads.ts"
+import { stoodStillMs } from "../support/Time.ts"
 
 /** Kafka waits for so long before it lets the first member of a group begin. */
 const INITIAL_DELAY_MS_OF_KAFKA = 3_000
@@ -32,8 +33,9 @@ afterAll(() => node[Symbol.asyncDispose]())
 test.each(["kafkajs", "platformatic", "platformatic, consumer protocol"] as const)(
   "the first record after subscribe: %s with its default settings",
   async (client) => {
+    const stoodBeforeMs = stoodStillMs()
     const [tookMs] = await firstRecord(target, client, 1)
-    expect(tookMs).toBeLessThan(INITIAL_DELAY_MS_OF_KAFKA)
+    expect(tookMs! - (stoodStillMs() - stoodBeforeMs)).toBeLessThan(INITIAL_DELAY_MS_OF_KAFKA)
   }
 )
 

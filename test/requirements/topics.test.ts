@@ -13,6 +13,7 @@ import { startBroker } from "chronik-effect/testing"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
+import { runningMs } from "../support/Time.ts"
 
 let broker: Awaited<ReturnType<typeof startBroker>>
 
@@ -43,9 +44,9 @@ describe("topic creation", () => {
         const batch = oneRecord()
         for (let i = 0; i < 1_000; i++) {
           const name = `r10-${i}`
-          const started = performance.now()
+          const started = runningMs()
           yield* createTopic(kafka, { name, partitions: 2 })
-          times.push(performance.now() - started)
+          times.push(runningMs() - started)
           const { topicId } = yield* kafka.topic(name)
           // One attempt, no retry: any error code fails the test.
           const lane = yield* produceLane(connection, { topic: name, topicId, partition: i % 2 }, -1, 5_000)
@@ -64,9 +65,9 @@ describe("topic creation", () => {
         const connection = yield* kafka.dedicated({ host: broker.host, port: broker.port })
         const measured: Array<number> = []
         for (let i = 0; i < 500; i++) {
-          const started = performance.now()
+          const started = runningMs()
           yield* connection.request(MetadataApi, { topics: [{ name: "r10-1" }], allowAutoTopicCreation: false })
-          measured.push(performance.now() - started)
+          measured.push(runningMs() - started)
         }
         return measured
       })
@@ -80,14 +81,14 @@ describe("topic creation", () => {
         const kafka = yield* client
         const measured: Array<number> = []
         for (let i = 0; i < 16; i++) {
-          const started = performance.now()
+          const started = runningMs()
           yield* createTopic(kafka, { name: `alone-${i}` })
-          measured.push(performance.now() - started)
+          measured.push(runningMs() - started)
         }
-        const between = performance.now()
+        const between = runningMs()
         const names = Array.from({ length: 128 }, (_, i) => `together-${i}`)
         yield* Effect.forEach(names, (name) => createTopic(kafka, { name }), { concurrency: "unbounded" })
-        return { alone: quantile(measured, 0.5), together: performance.now() - between }
+        return { alone: quantile(measured, 0.5), together: runningMs() - between }
       })
     )
     // A creation costs some processor time that cannot be shared; commits are counted in MetadataStore.test.ts.

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, describe, expect, it, vi } from "vitest"
 import { freePort } from "../../../test/support/BrokerProcess.ts"
+import { runningMs } from "../../../test/support/Time.ts"
 
 // Each test starts several processes, which share the machine with other tests.
 vi.setConfig({ testTimeout: 120_000 })
@@ -124,10 +125,10 @@ describe("chronik-effect", () => {
     {
       await using broker = await serve("--data-dir", dataDir)
       expect((await run(["topic", "create", "kept", "-b", broker.bootstrap])).code).toBe(0)
-      const before = performance.now()
+      const before = runningMs()
       broker.child.kill("SIGTERM")
       expect((await broker.end).code).toBe(0)
-      expect(performance.now() - before).toBeLessThan(1_000)
+      expect(runningMs() - before).toBeLessThan(1_000)
     }
     await using again = await serve("--data-dir", dataDir)
     expect((await run(["topic", "describe", "kept", "-b", again.bootstrap])).code).toBe(0)

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { runningMs } from "../../../../test/support/Time.ts"
 import { type Matcher, makeRegularExpressions } from "../../src/coordinator/RegularExpressions.ts"
 
 const { compile, load } = makeRegularExpressions()
@@ -44,11 +45,11 @@ describe("regular expressions of clients", () => {
     Effect.gen(function* () {
       yield* load
       const name = "a".repeat(249)
-      const started = performance.now()
+      const started = runningMs()
       for (const pattern of ["(a*)*b", "(a+)+$x", "(a|aa)+b", "(.*)*(.*)*(.*)*b"]) {
         expect(matcher(pattern).matches(name)).toBe(false)
       }
-      expect(performance.now() - started).toBeLessThan(2_000)
+      expect(runningMs() - started).toBeLessThan(2_000)
     })
   )
 })

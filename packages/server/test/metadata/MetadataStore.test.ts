@@ -6,6 +6,7 @@ import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Exit, Fiber } from "effect"
 import { TestClock } from "effect/testing"
+import { runningMs } from "../../../../test/support/Time.ts"
 import { creation, LogByHand, layerByHand, registration, startNode, topicId } from "./MetadataHarness.ts"
 
 const byHand = <A, E>(
@@ -253,13 +254,13 @@ describe("many topics", () => {
       yield* node.store.propose(registration())
       const round = (from: number, count: number) =>
         Effect.gen(function* () {
-          const started = performance.now()
+          const started = runningMs()
           yield* Effect.forEach(
             Array.from({ length: count }, (_, n) => creation(`t${from + n}`, from + n)),
             (command) => node.store.propose(command, 60_000),
             { concurrency: 128, discard: true }
           )
-          return performance.now() - started
+          return runningMs() - started
         })
       yield* round(0, 1_000)
       const early = yield* round(1_000, 1_000)
