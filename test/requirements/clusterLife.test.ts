@@ -113,7 +113,8 @@ describe("three nodes", { timeout: PATIENCE_MS }, () => {
     await makeTopic(nodes, topic, NODES)
     await balanced(nodes.bootstrap, PATIENCE_MS)
     await fill(topic, count, 5_000)
-    const { partitions } = await statusOf(nodes.bootstrap)
+    // A node that stood still under this load has lost what it led.
+    const { partitions } = await balanced(nodes.bootstrap, PATIENCE_MS)
     const leaders = partitions.filter((one) => one.topic === topic).map(({ leader }) => leader)
     expect(new Set(leaders).size).toBe(NODES)
     for (let partition = 0; partition < NODES; partition++) {
