@@ -64,15 +64,20 @@ export class Teller {
   /** Comes again while the end of an earlier transaction is under way. */
   get #initialize(): Effect.Effect<void, ClientError> {
     const request = { transactionalId: this.#id, transactionTimeoutMs: TRANSACTION_MS_MAX }
-    return this.#client
-      .atCoordinator(this.#id, (connection) => connection.request(InitProducerIdApi, request), "transaction")
-      .pipe(
-        Effect.flatMap((answer) => {
-          if (answer.errorCode === ErrorCode.CONCURRENT_TRANSACTIONS) return Effect.delay(this.#initialize, "20 millis")
-          this.#goOnAs(answer)
-          return must(answer.errorCode, "InitProducerId")
-        })
-      )
+    const answered = this.#client.atCoordinator(
+      this.#id,
+      // Judged within the call, so that a coordinator that has moved is looked for again.
+      (connection) =>
+        Effect.tap(connection.request(InitProducerIdApi, request), ({ errorCode }) =>
+          errorCode === ErrorCode.CONCURRENT_TRANSACTIONS ? Effect.void : must(errorCode, "InitProducerId")
+        ),
+      "transaction"
+    )
+    return Effect.flatMap(answered, (answer) =>
+      answer.errorCode === ErrorCode.CONCURRENT_TRANSACTIONS
+        ? Effect.delay(this.#initialize, "20 millis")
+        : Effect.sync(() => this.#goOnAs(answer))
+    )
   }
 
   #goOnAs({ producerId, producerEpoch }: { readonly producerId: number; readonly producerEpoch: number }): void {
