@@ -14,10 +14,11 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ACCOUNTS_TOPIC, Bank } from "./cluster/Bank.ts"
 import { ACCOUNTS_PARTITIONS } from "./cluster/Books.ts"
 import { CLIENTS_PARTITIONS, CLIENTS_TOPIC, Clients } from "./cluster/Clients.ts"
-import { described, makeTopic, makeWriters, statusOf, whole } from "./cluster/Cluster.ts"
+import { ask, described, makeTopic, makeWriters, statusOf, whole } from "./cluster/Cluster.ts"
 import { compareDisks } from "./cluster/Disks.ts"
 import { drawFaults, FAULTS, type Fault, type FaultName } from "./cluster/Faults.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
+import { heldByAll } from "./cluster/Produced.ts"
 import { Silences } from "./cluster/Silences.ts"
 import { verify } from "./cluster/Verify.ts"
 import type { Writer } from "./cluster/Writer.ts"
@@ -183,6 +184,15 @@ const settled = async (nodes: Nodes, writers: ReadonlyArray<Writer>, clients: Cl
   await clients.verify()
   await bank.verify()
   await clients.checkCommits()
+  // In sync is not the same as up to date: the last transactions have only just been ended.
+  const topics = [
+    [TOPIC, writers.length],
+    [CLIENTS_TOPIC, CLIENTS_PARTITIONS],
+    [ACCOUNTS_TOPIC, ACCOUNTS_PARTITIONS]
+  ] as const
+  for (const [topic, partitions] of topics) {
+    await ask(nodes.bootstrap, (client) => heldByAll(client, topic, partitions), WHOLE_MS_MAX)
+  }
   // Leaders that move back write markers: the disks are compared when they no longer do.
   await whole(nodes.bootstrap, WHOLE_MS_MAX)
   await Promise.all(nodes.processes.map((node) => node.end("SIGKILL")))
