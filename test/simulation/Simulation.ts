@@ -16,6 +16,7 @@ import type { Options } from "./kernel/Options.ts"
 import type { RunResult, RunSimulation } from "./kernel/RunResult.ts"
 import { clientPort } from "./node/Clients.ts"
 import { describeMessage } from "./node/Describe.ts"
+import { Losses } from "./node/Losses.ts"
 import { machineOptions, nodeSettings } from "./node/Machines.ts"
 import { Retention } from "./node/Retention.ts"
 import { SimNode } from "./node/SimNode.ts"
@@ -72,6 +73,7 @@ class Run {
   #stopWorkload: () => void = () => {}
   #steward: Steward | undefined
   #faults: Faults | undefined
+  #losses: Losses | undefined
   #retention: Retention | undefined
 
   safety(): void {
@@ -87,15 +89,19 @@ class Run {
       isUp: (node) => at(node).up,
       isPaused: (node) => at(node).paused,
       crash: (node) => at(node).crash(),
-      start: (node) => at(node).start(),
+      start: (node) => (this.#losses!.retired === node ? undefined : at(node).start()),
       pause: (node) => at(node).pause(),
       resume: (node) => at(node).resume(),
       wipe: (node) => at(node).wipe(),
       disk: (node) => at(node).disk,
       // An operator who removes members does not know at once which disks are lost.
-      mayWipe: (node) => this.#options.membershipEveryMs === 0 && mayWipe(nodes, node)
+      mayWipe: (node) => this.#options.membershipEveryMs === 0 && !this.#losses!.acts && mayWipe(nodes, node)
     })
-    kernel.after(QUIET_MS, "faults begin", () => this.#faults!.start())
+    this.#losses = new Losses(kernel, nodes, this.#faults)
+    kernel.after(QUIET_MS, "faults begin", () => {
+      this.#faults!.start()
+      this.#losses!.start()
+    })
     this.#run(this.#options.safetyMs)
   }
 
@@ -111,7 +117,7 @@ class Run {
     let missing: string | undefined = "nothing was checked yet"
     while (missing !== undefined && kernel.nowMs() < deadline) {
       this.#run(kernel.nowMs() + CONVERGENCE_CHECK_MS)
-      missing = converged(this.#view, this.#options)
+      missing = this.#losses!.awaited ?? converged(this.#view, this.#options)
     }
     if (missing !== undefined) {
       throw new Violation("liveness", `${this.#options.livenessMs} ms after everything was healed: ${missing}`)

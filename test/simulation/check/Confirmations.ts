@@ -3,20 +3,24 @@
  *
  * - What a leader confirms is so: a majority of the replicas counted in that version holds everything that was ever committed, and
  *   the marker of the leader's epoch, on its disks.
- * - The counted replicas change only under a version that its leader has confirmed in the current epoch.
+ * - The counted replicas change only under a version that its leader has confirmed in the current epoch; or they lose one that
+ *   is given up, where the others are no majority (I5).
  */
 import type { MetadataImage, PartitionImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import { countedReplicas } from "../../../packages/core/src/metadata/Replicas.ts"
+import type { ReplicaId } from "../../../packages/core/src/replication/Frame.ts"
 import type { Observation } from "../Observation.ts"
 import { type Checker, type ClusterView, partitionKey, Violation } from "./Checker.ts"
 import type { CommittedLogs, Of } from "./CommittedLog.ts"
 import type { DiskModel } from "./DiskModel.ts"
+import { fewLeft } from "./GivenUp.ts"
 
 interface Version {
   readonly epoch: number
   readonly configVersion: number
   /** The counted nodes, sorted. */
   readonly counted: string
+  readonly replicas: ReadonlyArray<ReplicaId>
 }
 
 export class Confirmations implements Checker {
@@ -53,7 +57,7 @@ export class Confirmations implements Checker {
       if (image.offset <= this.#offset) continue
       this.#offset = image.offset
       for (const topic of image.topics())
-        for (const partition of topic.partitions) this.#changes(topic.topicId, partition)
+        for (const partition of topic.partitions) this.#changes(topic.topicId, partition, image)
     }
   }
 
@@ -76,20 +80,23 @@ export class Confirmations implements Checker {
     )
   }
 
-  #changes(topicId: string, image: PartitionImage): void {
+  #changes(topicId: string, image: PartitionImage, metadata: MetadataImage): void {
     const { partition, leaderEpoch: epoch, configVersion } = image
     const key = partitionKey(topicId, partition)
     const before = this.#versions.get(key)
-    const counted = countedReplicas(image)
+    const replicas = countedReplicas(image)
+    const counted = replicas
       .map(({ node }) => node)
       .sort((a, b) => a - b)
       .join(" ")
-    this.#versions.set(key, { epoch, configVersion, counted })
+    this.#versions.set(key, { epoch, configVersion, counted, replicas })
     // A learner that comes is a version, and needs no confirmation.
     if (before === undefined || before.counted === counted) return
     // Several commands in one event: nobody saw what was between them.
     if (configVersion !== before.configVersion + 1 || before.epoch !== epoch) return
     if (this.#confirmed.has(`${key} ${epoch} ${before.configVersion}`)) return this.#cover("check.set change confirmed")
+    const left = replicas.length < before.replicas.length ? fewLeft(metadata, before.replicas) : undefined
+    if (left?.every(({ node }) => image.replicas.includes(node))) return this.#cover("check.replica abandoned")
     const text = `the counted replicas change from version ${before.configVersion} of epoch ${epoch}, which nobody has confirmed`
     throw new Violation("set-changed-unconfirmed", `${key}: ${text}`)
   }

@@ -2,7 +2,8 @@
  * What controllers decide, against the image that it was decided for.
  *
  * - Whoever is elected is registered with the disk that was counted, and not fenced (rules 13 and 18). A majority of the counted
- *   replicas has promised the epoch, durably (rules 10 and 26); unclean elections come only where they are allowed (rule 21).
+ *   replicas has promised the epoch, durably (rules 10 and 26), or as many as meet every majority where the others are given up
+ *   (I5); unclean elections come only where they are allowed (rule 21).
  * - A counted replica stays on its disk until it is removed (rule 18).
  * - No in-sync set holds a node that is fenced, or that is back with another disk (rules 18 and 30).
  * - A node that was neither down nor asleep is not fenced (rule 16). Judged only where messages are quick, none is lost and no node
@@ -17,6 +18,7 @@ import type { Observation } from "../Observation.ts"
 import { type Checker, type ClusterView, partitionKey, Violation } from "./Checker.ts"
 import type { Of } from "./CommittedLog.ts"
 import type { DiskModel } from "./DiskModel.ts"
+import { fewLeft } from "./GivenUp.ts"
 
 const LINK_FAULTS = ["oneWay", "partition", "isolate", "bridge", "ring", "slowLink", "reset"] as const
 const LINK_BIASES: ReadonlyArray<Options["bias"]> = ["isolateLeader", "isolateReassigned", "muteLeader", "figure8"]
@@ -24,6 +26,8 @@ const LINK_BIASES: ReadonlyArray<Options["bias"]> = ["isolateLeader", "isolateRe
 /** Heartbeats come within their interval, whatever the node's disk does. */
 const isQuick = (options: Options): boolean =>
   options.lossChance + options.tailChance + options.membershipEveryMs + options.wipesMax === 0 &&
+  !options.wipesInMove &&
+  !options.removesNode &&
   options.delayMs + options.jitterMs <= 3 &&
   // A node that starts is heard when its registration is committed.
   options.fsyncTailChance + options.slowDiskWeight === 0 &&
@@ -113,7 +117,7 @@ export class ControllerDecisions implements Checker {
       const broker = image.brokers.get(o.leader)
       const directoryId = partition.directories[partition.replicas.indexOf(o.leader)]
       if (broker === undefined || broker.fenced) throw new Violation("elected-fenced", `${who} is fenced or unknown`)
-      if (broker.directoryId === directoryId) return o.unclean ? undefined : this.#promised(who, o, partition)
+      if (broker.directoryId === directoryId) return o.unclean ? undefined : this.#promised(who, o, partition, image)
       throw new Violation(
         "elected-other-disk",
         `${who} was counted on ${directoryId}, it runs on ${broker.directoryId}`
@@ -121,7 +125,7 @@ export class ControllerDecisions implements Checker {
     }
   }
 
-  #promised(who: string, o: Of<"Elected">, partition: PartitionImage): void {
+  #promised(who: string, o: Of<"Elected">, partition: PartitionImage, image: MetadataImage): void {
     const counted = countedReplicas(partition)
     const promised = counted.filter(({ node, directoryId }) => {
       // A disk that is gone tells nothing; it may have promised before.
@@ -129,6 +133,8 @@ export class ControllerDecisions implements Checker {
       return this.#disks.durablePartition(node, directoryId, o.topicId, o.partition).promised >= o.epoch
     })
     if (promised.length * 2 > counted.length) return
+    const meetsEach = promised.length * 2 === counted.length
+    if (meetsEach && fewLeft(image, counted)?.every((replica) => promised.includes(replica))) return
     const nodes = (replicas: typeof counted) => replicas.map(({ node }) => node).join(" ")
     const text = `of [${nodes(counted)}] only [${nodes(promised)}] have promised it durably`
     throw new Violation("elected-without-promises", `${who} leads an epoch of which ${text}`)

@@ -71,8 +71,11 @@ export const EXPECTED_STATES: ReadonlyArray<string> = [
   ...prefixed(
     "fault.",
     "crash crashAll restart pause wipe oneWay partition isolate bridge ring slowLink reset slowDisk figure8 " +
-      "isolateReassigned muteLeader"
+      "isolateReassigned muteLeader wipeInMove death"
   ),
+  "operator.a node is drained",
+  "operator.a node is given up",
+  "operator.a node is taken in again",
   ...prefixed("network.", "lost doubled overtaken held cutOff toTheDead stale"),
   "disk wiped",
   "disk.torn"
@@ -85,11 +88,12 @@ export const SERVER_STATES: ReadonlyArray<string> = [
   "client.sent again",
   "member.assigned",
   "operator.a topic's whole life",
+  ...["drained", "given up", "taken in again"].map((what) => `operator.a node is ${what}`),
   ...["move", "elect", "delete records", "topic"].map((name) => `operator.${name} done`),
   ...prefixed(
     "fault.",
     "crash crashAll restart pause oneWay partition isolate bridge ring slowLink reset slowDisk figure8 muteLeader " +
-      "wipe fullDisk brokenDisk clientReset clientCut clockSet"
+      "wipe wipeInMove death fullDisk brokenDisk clientReset clientCut clockSet"
   )
 ]
 

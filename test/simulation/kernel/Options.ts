@@ -151,6 +151,12 @@ export interface Options {
   readonly clockSetWeight: number
   /** Disks replaced in one run; `Faults` keeps it within what the quorums survive. */
   readonly wipesMax: number
+  /** A disk is lost while a partition is on its way to other replicas. */
+  readonly wipesInMove: boolean
+  /** An operator removes a node, and later takes it in again with an empty disk. */
+  readonly removesNode: boolean
+  /** That node has died for good before; otherwise it is drained while it lives. */
+  readonly removesDead: boolean
   // how long
   readonly safetyMs: number
   readonly livenessMs: number
@@ -361,7 +367,10 @@ const drawFaults = (from: Sources) => {
     brokenDiskWeight: weight("brokenDiskWeight", ["storage"], 0.4),
     clientLinkWeight: weight("clientLinkWeight", ["partitions"], 0.5),
     clockSetWeight: weight("clockSetWeight", ["crashes"], 0.3),
-    wipesMax: from.between("wipesMax", 0, 2)
+    wipesMax: from.between("wipesMax", 0, 2),
+    wipesInMove: from.chance("wipesInMove", 0.25),
+    removesNode: from.chance("removesNode", 0.15),
+    removesDead: from.chance("removesDead", 0.5)
   }
 }
 

@@ -23,6 +23,8 @@ const PLANT = new URL("./plant.ts", import.meta.url).href
 const SCENARIO_WORLD = new URL("./ScenarioWorld.ts", import.meta.url).pathname
 const SCENE_WORLD = new URL("../server/scenes/all.ts", import.meta.url).pathname
 const CHUNK = 25
+/** A mutation that needs these says so: they take the place of other faults, and make a run longer. */
+const UNLESS_ASKED = ["wipesInMove=false", "removesNode=false"]
 
 const firstFailure = async (
   world: string,
@@ -61,8 +63,9 @@ const whereSought = async (
 }
 
 export const tryMutation = async (simulation: string, mutation: Mutation): Promise<MutationResult> => {
-  const { scenario, scene, sets } = mutation
-  const { world, jobs } = await whereSought(simulation, mutation)
+  const { scenario, scene } = mutation
+  const sets = [...UNLESS_ASKED, ...mutation.sets]
+  const { world, jobs } = await whereSought(simulation, { ...mutation, sets })
   const failure = await firstFailure(world, jobs, mutation)
   if (failure === undefined) return { mutation, seeds: undefined, seenBy: "nobody", unsound: false }
   const control = await firstFailure(world, [{ seed: failure.seed, sets }], undefined)

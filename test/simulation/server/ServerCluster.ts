@@ -70,6 +70,8 @@ export class ServerCluster {
   readonly unexplained: Array<string> = []
   /** Errors that nodes logged though their disks refused nothing: fibers that died, handlers that failed, damage that was found. */
   readonly complaints: Array<string> = []
+  /** The node that an operator is removing: it may end by itself. */
+  leaving: number | undefined
   readonly #disks: ReadonlyArray<MachineDisk>
   readonly #random
   #clients = 0
@@ -145,7 +147,8 @@ export class ServerCluster {
   }
 
   #ended(node: number, reason: string): void {
-    if (this.disk(node).refused === 0) this.unexplained.push(`node ${node} ended by itself: ${reason}`)
+    if (node === this.leaving && reason.includes("was removed from its cluster")) this.node(node).retired = true
+    else if (this.disk(node).refused === 0) this.unexplained.push(`node ${node} ended by itself: ${reason}`)
     this.kernel.after(WATCHED_MS, "restart", () => {
       if (!this.node(node).up) this.node(node).start()
     })

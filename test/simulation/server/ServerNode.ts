@@ -21,7 +21,7 @@ import type { KafkaListener } from "@chronik-effect/server/network/KafkaListener
 import type { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { layerAlone } from "@chronik-effect/server/Standalone.ts"
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
-import { Cause, Context, Effect, Exit, type Fiber, Layer, Logger, Scope } from "effect"
+import { Cause, Context, Deferred, Effect, Exit, type Fiber, Layer, Logger, Scope } from "effect"
 import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import type { Kernel } from "../kernel/Kernel.ts"
 import type { MachineDisk } from "./MachineDisk.ts"
@@ -70,6 +70,8 @@ export class ServerNode {
   lives = 0
   /** Disks that it has lost. */
   wipes = 0
+  /** Its machine is gone, or its node was removed: nobody starts it. */
+  retired = false
   /** What it has logged as errors, in all lives. */
   readonly errors: Array<string> = []
   readonly #parts: NodeParts
@@ -94,6 +96,7 @@ export class ServerNode {
   }
 
   start(): void {
+    if (this.retired) return
     const { kernel, network, clockRate } = this.#parts
     const process = new SimProcess(kernel, { machine: this.node, random: this.#random.fork(), clockRate })
     process.wallOffsetMs = this.wipes * REPLACED_MS
@@ -114,7 +117,7 @@ export class ServerNode {
         kernel.trace(this.node, () => "serves")
         this.services = exit.value
         const { failure } = Context.get(exit.value, Started)
-        this.#watch = this.#parts.network.run(process, failure)
+        this.#watch = this.#parts.network.run(process, Effect.raceFirst(failure, Deferred.await(life.refused)))
         this.#watch.addObserver((end) => {
           if (process.alive && Exit.isSuccess(end)) this.#ended(end.value)
         })

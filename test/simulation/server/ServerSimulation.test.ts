@@ -14,6 +14,7 @@ interface KeptSeed extends Job {
 }
 
 const FIRST_SEEDS = 8
+const FOUR_CALM = ["voters=4", "observers=0", "replicationFactor=3", "faultEveryMs=0", "bias=none", "safetyMs=500"]
 const SIMULATE = new URL("../simulate.ts", import.meta.url).pathname
 
 const kept = JSON.parse(readFileSync(new URL("./seeds.json", import.meta.url), "utf8")) as ReadonlyArray<KeptSeed>
@@ -58,8 +59,17 @@ describe("seeds", () => {
   it.each(Array.from({ length: FIRST_SEEDS }, (_, i) => i + 1))("%i passes", (seed) => void pass({ seed, sets: [] }))
   it("one passes in which a node loses its disk", () => {
     const faults = ["faultEveryMs=1000", "crashWeight=0", "crashAllWeight=0", "wipeWeight=5", "wipesMax=1"]
-    const sets = ["voters=3", "replicationFactor=3", "reassignEveryMs=0", "bias=none", ...faults]
+    const sets = ["voters=3", "replicationFactor=3", "reassignEveryMs=0", "removesNode=false", "bias=none", ...faults]
     expect(pass({ seed: 1, sets }).coverage).toMatchObject({ "fault.wipe": 1 })
+  })
+  it("one passes in which a disk is lost while a node is drained", () => {
+    const sets = [...FOUR_CALM, "removesNode=true", "removesDead=false", "wipesInMove=true"]
+    const counts = { "fault.wipeInMove": 1, "operator.a node is drained": 1, "operator.a node is taken in again": 1 }
+    expect(pass({ seed: 1, sets }).coverage).toMatchObject(counts)
+  })
+  it("one passes in which a dead node is given up", () => {
+    const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, "removesNode=true", "removesDead=true"] })
+    expect(coverage).toMatchObject({ "operator.a node is given up": 1, "operator.a node is taken in again": 1 })
   })
   it.each(kept)("$seed passes: $why", (job) => void pass(job))
 })

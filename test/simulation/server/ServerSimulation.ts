@@ -17,6 +17,7 @@ import { audit } from "./clients/Bank.ts"
 import { ClientWorld } from "./clients/ClientWorld.ts"
 import { checkCommitted } from "./clients/Members.ts"
 import { readAll } from "./clients/Readers.ts"
+import { Removal } from "./clients/Removal.ts"
 import { type RunningWorkload, startWorkload } from "./clients/Workload.ts"
 import { OffsetHistory } from "./OffsetHistory.ts"
 import { RecordHistory } from "./RecordHistory.ts"
@@ -25,7 +26,7 @@ import { ServerCluster } from "./ServerCluster.ts"
 import { ServerFaults } from "./ServerFaults.ts"
 import type { Left } from "./ServerNode.ts"
 import { ServerRoles } from "./ServerRoles.ts"
-import { mayWipe } from "./ServerWiping.ts"
+import { ServerWiping } from "./ServerWiping.ts"
 import type { SimProcess } from "./SimProcess.ts"
 
 const REST_CHECK_MS = 50
@@ -34,6 +35,8 @@ const READ_MS = 20_000
 const STOP_MS = 5_000
 /** An empty disk is taken for a second node of its id until the connections of the machine that lost power are found silent. */
 const TWIN_MS = 20_000
+/** So much longer faults act and clients work, at most, until a node that is removed is back. */
+const REMOVAL_MS = 3_000
 
 export const runSimulation: RunSimulation = (seed, options, { trace }) =>
   ServerCluster.simulated(() => {
@@ -67,6 +70,8 @@ class Run {
   readonly #faults: Faults
   readonly #serverFaults: ServerFaults
   readonly #roles: ServerRoles
+  readonly #wiping: ServerWiping
+  readonly #removal: Removal
   readonly #workload: RunningWorkload
   #broken: unknown
 
@@ -85,19 +90,19 @@ class Run {
       start: (node) => cluster.node(node).start(),
       pause: (node) => cluster.node(node).process!.pause(),
       resume: (node) => cluster.node(node).process!.resume(),
-      wipe: (node) => {
-        cluster.node(node).wipe()
-        this.#roles.wiped(node)
-      },
+      wipe: (node) => this.#wiping.wipe(node),
       disk: (node) => cluster.disk(node),
       network: cluster.network,
-      mayWipe: () => mayWipe(cluster)
+      mayWipe: () => this.#wiping.mayWipeAtRest()
     })
     this.#serverFaults = new ServerFaults(cluster, this.#faults)
+    this.#wiping = new ServerWiping(cluster, this.#faults, this.#roles)
     this.#clients = new ClientWorld(cluster, new RecordHistory(), new OffsetHistory(), new BankHistory())
-    this.#workload = startWorkload(this.#clients, (cause) => {
+    const broken = (cause: unknown): void => {
       this.#broken = Cause.squash(cause as Cause.Cause<unknown>)
-    })
+    }
+    this.#workload = startWorkload(this.#clients, broken)
+    this.#removal = new Removal(this.#clients, this.#faults, this.#wiping, broken)
   }
 
   safety(): void {
@@ -108,7 +113,13 @@ class Run {
     while (!this.#workload.topicsMade() && this.#kernel.nowMs() < FORMATION_MS_MAX) {
       this.#run(this.#kernel.nowMs() + REST_CHECK_MS)
     }
+    this.#wiping.start()
+    if (this.#workload.topicsMade()) this.#removal.start()
     this.#run(this.#kernel.nowMs() + this.#kernel.options.safetyMs)
+    const endMs = this.#kernel.nowMs() + REMOVAL_MS
+    while (this.#removal.awaited !== undefined && this.#kernel.nowMs() < endMs) {
+      this.#run(this.#kernel.nowMs() + REST_CHECK_MS)
+    }
   }
 
   liveness(): void {
@@ -118,7 +129,7 @@ class Run {
     const deadline = this.#kernel.nowMs() + livenessMs + (this.#cluster.wiped ? TWIN_MS : 0)
     this.#until(deadline, () => (this.#workload.topicsMade() ? undefined : "the topics cannot be made"))
     this.#workload.stop()
-    this.#until(deadline, () => restless(this.#cluster.nodes))
+    this.#until(deadline, () => this.#removal.awaited ?? restless(this.#cluster.nodes) ?? this.#removal.lacking())
     this.#finish("all records", readAll(this.#clients))
     if (this.#clients.offsets.acknowledged > 0) this.#finish("committed offsets", checkCommitted(this.#clients))
     if (this.#kernel.options.tellers > 0) this.#finish("the bank", audit(this.#clients))

@@ -1,19 +1,122 @@
-/** Which disk of the server's nodes may be lost without breaking a promise: one a run, and one that every quorum can spare (rule 18). */
+/**
+ * Which disk of the server's nodes may be lost without breaking a promise, and its loss in the middle of a move: one a run, and one that
+ * every quorum can spare (rule 18).
+ *
+ * On its way to fewer than three replicas the controller may count on a disk of whose loss it has not heard, and be left with two of
+ * which one is gone (`docs/replication.md`, "What this cannot repair"). So where a disk is to be lost no such move is asked for until it
+ * has heard.
+ */
+import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { countedReplicas, majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
+import { exponential, uniform } from "../kernel/Draw.ts"
+import type { Faults } from "../kernel/Faults.ts"
 import type { ServerCluster } from "./ServerCluster.ts"
+import type { ServerNode } from "./ServerNode.ts"
+import type { ServerRoles } from "./ServerRoles.ts"
+
+/** Mean time between two looks for a move: short enough to meet each of its steps. */
+const LOOK_MS = 10
+/** The smallest set that has a majority without one of them. */
+const SPARING = 3
 
 const canSpareOne = (members: number): boolean => members - 1 >= majorityOf(members)
 
-export const mayWipe = ({ nodes, kernel, serves, wiped }: ServerCluster): boolean => {
-  // On its way to other replicas the controller would count on a disk of whose loss it has not heard yet.
-  if (wiped || !serves || kernel.options.reassignEveryMs > 0) return false
-  return nodes.every(({ services }) => {
-    const { voters } = Context.get(services!, MetadataLog).quorum().configuration
-    const topics = [...Context.get(services!, MetadataStore).image().topics()]
-    const sets = topics.flatMap(({ partitions }) => partitions.map(countedReplicas))
-    return [voters, ...sets].every(({ length }) => canSpareOne(length))
-  })
+export const imageAt = ({ services }: ServerNode): MetadataImage | undefined =>
+  services === undefined ? undefined : Context.get(services, MetadataStore).image()
+
+export const partitionsOf = (image: MetadataImage): ReadonlyArray<PartitionImage> =>
+  [...image.topics()].flatMap(({ partitions }) => partitions)
+
+export const controllerOf = ({ nodes }: ServerCluster): ServerNode | undefined =>
+  nodes.find(({ services }) => services !== undefined && Context.get(services, MetadataLog).shared?.leads() === true)
+
+const votersAt = ({ services }: ServerNode): number =>
+  Context.get(services!, MetadataLog).quorum().configuration.voters.length
+
+/** The fewest replicas that an operator may ask for now. */
+export const fewestReplicas = ({ kernel: { options }, nodes }: ServerCluster): number => {
+  const loses = options.wipesInMove || (options.removesNode && options.removesDead)
+  if (!loses || options.replicationFactor < SPARING) return 1
+  // A node serves when its registration is committed.
+  return nodes.some(({ wipes, services }) => wipes > 0 && services !== undefined) ? 1 : SPARING
+}
+
+export class ServerWiping {
+  readonly #cluster: ServerCluster
+  readonly #faults: Faults
+  readonly #roles: ServerRoles
+
+  constructor(cluster: ServerCluster, faults: Faults, roles: ServerRoles) {
+    this.#cluster = cluster
+    this.#faults = faults
+    this.#roles = roles
+  }
+
+  /** Of a node that is down. */
+  wipe(node: number): void {
+    this.#cluster.node(node).wipe()
+    this.#roles.wiped(node)
+  }
+
+  /** In a run in which nobody moves anything. */
+  mayWipeAtRest(): boolean {
+    const { reassignEveryMs, removesNode } = this.#cluster.kernel.options
+    return reassignEveryMs === 0 && !removesNode && this.#allSpareOne(() => false)
+  }
+
+  /** For good. Of two replicas the other one is enough when nothing changes their set (I5). */
+  mayDie(): boolean {
+    const { replicationFactor, reassignEveryMs } = this.#cluster.kernel.options
+    if (replicationFactor >= SPARING) return this.#allSpareOne(() => false)
+    // The coordinators' topics are on their way to three.
+    const isPair = (topic: string) => !topic.startsWith("__")
+    return replicationFactor === 2 && reassignEveryMs === 0 && this.#allSpareOne(isPair)
+  }
+
+  #allSpareOne(isExcused: (topic: string) => boolean): boolean {
+    const { nodes, serves, wiped } = this.#cluster
+    if (wiped || !serves) return false
+    const spares = (partition: PartitionImage) =>
+      canSpareOne(countedReplicas(partition).length) &&
+      (partition.target.length === 0 || canSpareOne(partition.target.length))
+    return nodes.every(
+      (node) =>
+        canSpareOne(votersAt(node)) &&
+        [...imageAt(node)!.topics()].every(({ name, partitions }) => isExcused(name) || partitions.every(spares))
+    )
+  }
+
+  /** From some moment of the run on it waits for a move, an operator's or that of a node that is drained. */
+  start(): void {
+    const { kernel, nodes } = this.#cluster
+    const { wipesInMove, replicationFactor, removesNode, removesDead, safetyMs, downMs } = kernel.options
+    const staying = nodes.length - (removesNode ? 1 : 0)
+    if (!wipesInMove || (removesNode && removesDead) || Math.min(replicationFactor, staying) < SPARING) return
+    const random = kernel.stream("fault wipeInMove")
+    const look = (): void => {
+      const controller = controllerOf(this.#cluster)
+      const moving = controller && partitionsOf(imageAt(controller)!).filter(({ target }) => target.length > 0)
+      if (!moving?.length || !this.#allSpareOne(() => false)) {
+        this.#faults.later(exponential(random, LOOK_MS), look)
+        return
+      }
+      const { replicas, target, adding, leader } = random.pick(moving)
+      const among = [...replicas, ...target, ...adding, leader, controller!.node].filter((node) => node > 0)
+      this.#wipeFor(random.pick(among), exponential(random, downMs))
+    }
+    this.#faults.later(uniform(random, 0, safetyMs / 2), look)
+  }
+
+  #wipeFor(number: number, downMs: number): void {
+    const node = this.#cluster.node(number)
+    this.#faults.note("wipeInMove", `wipe node ${number} while replicas move`)
+    this.#cluster.crash(number)
+    this.wipe(number)
+    this.#faults.lasts(downMs, () => {
+      if (!node.up) node.start()
+    })
+  }
 }

@@ -70,7 +70,9 @@ const PLAIN: ReadonlyArray<string> = [
   "lease=false",
   "holdCut=false",
   "staleDelivery=false",
-  "uncleanElections=false"
+  "uncleanElections=false",
+  "wipesInMove=false",
+  "removesNode=false"
 ]
 
 /** Limits that are in nobody's way. */

@@ -12,6 +12,7 @@ import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"
 import { exponential } from "../../kernel/Draw.ts"
+import { fewestReplicas } from "../ServerWiping.ts"
 import { type ClientWorld, idOf, nameOf, type Place } from "./ClientWorld.ts"
 
 type Act = (world: ClientWorld, kafka: KafkaClient, random: Prng) => Effect.Effect<unknown, ClientError>
@@ -31,7 +32,8 @@ const again = (name: string, everyMs: number, act: Act) => (world: ClientWorld, 
 const move: Act = (world, kafka, random) => {
   const { topic, partition } = random.pick(world.places)
   const nodes = random.shuffle(world.cluster.nodes.map(({ node }) => node))
-  const replicas = nodes.slice(0, random.between(1, Math.min(nodes.length, world.options.replicationFactor + 1)))
+  const most = Math.min(nodes.length, world.options.replicationFactor + 1)
+  const replicas = nodes.slice(0, random.between(fewestReplicas(world.cluster), most))
   const asked = random.chance(0.15) ? null : replicas
   world.say(() => `operator: ${topic}/${partition} ${asked === null ? "stays" : `moves to ${asked}`}`)
   return reassign(kafka, topic, [partition], asked)
@@ -61,7 +63,7 @@ const deleteRecords: Act = (world, kafka, random) => {
 
 /** A fail-over must not bring them back: a majority has let go of them by now. While replicas come and go nobody can say who counts. */
 const checkDeleted = (world: ClientWorld, { topic, partition }: Place, offset: number): void => {
-  if (world.options.reassignEveryMs > 0 || world.cluster.wiped) return
+  if (world.options.reassignEveryMs > 0 || world.cluster.wiped || world.cluster.leaving !== undefined) return
   const holding = world.cluster.nodes.flatMap(({ node, services }) => {
     const found = services === undefined ? undefined : Context.get(services, Partitions).find(topic, partition)
     return found !== undefined && found.logStartOffset < offset ? [node] : []

@@ -1,0 +1,193 @@
+/**
+ * Replicas that go for good while the sets change: a disk that is lost in the middle of a move, and a node that an operator removes, alive
+ * or dead, and later takes in again with an empty disk. Each once a run. The metadata quorum is the `Steward`'s matter.
+ *
+ * A removal is brought to its end also after the world has healed.
+ */
+import type { Prng } from "../../../packages/core/src/base/Prng.ts"
+import type { MetadataImage, PartitionImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
+import { type Standing, standingCommand, standingOf } from "../../../packages/core/src/metadata/Standing.ts"
+import { exponential, uniform } from "../kernel/Draw.ts"
+import type { Faults } from "../kernel/Faults.ts"
+import type { Kernel } from "../kernel/Kernel.ts"
+import type { SimNode } from "./SimNode.ts"
+import { votersSpare } from "./Wiping.ts"
+
+/** Mean time between two looks: short enough to meet each step of a move. */
+const LOOK_MS = 10
+const ORDER_AGAIN_MS = 200
+const CONTROLLER_CHANCE = 0.3
+
+/** Yields what it waits for, and is asked again at the next look. */
+type Steps = Generator<string, void>
+
+const partitionsOf = (image: MetadataImage): ReadonlyArray<PartitionImage> =>
+  [...image.topics()].flatMap(({ partitions }) => partitions)
+
+export class Losses {
+  /** What the operator waits for; undefined before a removal and after it. */
+  awaited: string | undefined
+  /** Nobody starts this node. */
+  retired: number | undefined
+  readonly #kernel: Kernel
+  readonly #nodes: ReadonlyArray<SimNode>
+  readonly #faults: Faults
+
+  constructor(kernel: Kernel, nodes: ReadonlyArray<SimNode>, faults: Faults) {
+    this.#kernel = kernel
+    this.#nodes = nodes
+    this.#faults = faults
+  }
+
+  /** No other disk may be lost in this run. */
+  get acts(): boolean {
+    return this.#removes || this.#wipes
+  }
+
+  /** An operator who removes members does not know at once which disks are lost. */
+  get #votersAllow(): boolean {
+    const { voters, membershipEveryMs } = this.#kernel.options
+    return voters >= 3 && membershipEveryMs === 0
+  }
+
+  /** Each set keeps a second disk, wherever the administrator moves it. */
+  get #replicasAllow(): boolean {
+    const { replicationFactor, reassignEveryMs } = this.#kernel.options
+    return replicationFactor >= (reassignEveryMs > 0 ? 3 : 2)
+  }
+
+  get #removes(): boolean {
+    const { removesNode, removesDead } = this.#kernel.options
+    return removesNode && this.#votersAllow && (!removesDead || this.#replicasAllow)
+  }
+
+  get #wipes(): boolean {
+    const { wipesInMove, removesDead, reassignEveryMs } = this.#kernel.options
+    const moves = this.#removes ? !removesDead : reassignEveryMs > 0
+    return wipesInMove && moves && this.#votersAllow && this.#replicasAllow
+  }
+
+  start(): void {
+    if (this.#wipes) this.#atSomeTime("fault wipeInMove", (random) => this.#wipeInMove(random))
+    if (this.#removes) this.#atSomeTime("removal", (random) => this.#beginRemoval(random))
+  }
+
+  /** Tries from some moment on, until it is done or the world heals. */
+  #atSomeTime(stream: string, done: (random: Prng) => boolean): void {
+    const random = this.#kernel.stream(stream)
+    const look = (): void => {
+      if (!done(random)) this.#faults.later(exponential(random, LOOK_MS), look)
+    }
+    this.#faults.later(uniform(random, 0, this.#kernel.options.safetyMs * 0.7), look)
+  }
+
+  get #controller(): SimNode | undefined {
+    const leaders = this.#nodes.filter((node) => node.raft?.role === "leader")
+    return leaders.sort((a, b) => b.raft!.term - a.raft!.term)[0]
+  }
+
+  #wipe(node: SimNode): void {
+    if (node.up) node.crash()
+    node.wipe()
+  }
+
+  #wipeInMove(random: Prng): boolean {
+    const controller = this.#controller
+    if (controller === undefined || this.retired !== undefined) return false
+    const moving = partitionsOf(controller.image).filter(({ target }) => target.length > 0)
+    if (moving.length === 0) return false
+    const { replicas, target, adding, leader } = random.pick(moving)
+    const among = [...replicas, ...target, ...adding, leader, controller.node].filter((node) => node > 0)
+    const node = this.#nodes[random.pick(among) - 1]!
+    if (!votersSpare(this.#nodes, node.node)) return false
+    this.#faults.note("wipeInMove", `wipe node ${node.node} while replicas move`)
+    this.#wipe(node)
+    this.#faults.lasts(exponential(random, this.#kernel.options.downMs), () => {
+      if (!node.up && this.retired !== node.node) node.start()
+    })
+    return true
+  }
+
+  #beginRemoval(random: Prng): boolean {
+    const controller = this.#controller
+    if (controller === undefined || controller.image.brokers.size < this.#nodes.length) return false
+    const node = random.chance(CONTROLLER_CHANCE) ? controller : random.pick(this.#nodes)
+    if (this.#kernel.options.removesDead) {
+      if (!votersSpare(this.#nodes, node.node)) return false
+      this.#faults.note("death", `node ${node.node} dies for good`)
+      this.#retire(node)
+    }
+    const steps = this.#removal(node)
+    const step = (): void => {
+      this.awaited = steps.next().value ?? undefined
+      if (this.awaited !== undefined) this.#kernel.after(exponential(random, LOOK_MS), "removal", step)
+    }
+    step()
+    return true
+  }
+
+  #retire(node: SimNode): void {
+    this.retired = node.node
+    this.#wipe(node)
+  }
+
+  *#removal(machine: SimNode): Steps {
+    const { node } = machine
+    yield* this.#order(node, "leaving")
+    while (this.#controller?.image.brokers.has(node) !== false || this.#standing(node) !== "gone") {
+      // The operator gives up; `Converged` excuses such a partition.
+      if (!this.#faults.running && this.#isHeldForEver(node)) break
+      yield `node ${node} does not leave`
+    }
+    const hasLeft = this.#standing(node) === "gone"
+    if (hasLeft) this.#kernel.cover(`operator.a node is ${this.retired === node ? "given up" : "drained"}`)
+    if (hasLeft && this.retired !== node) {
+      while (!votersSpare(this.#nodes, node)) yield `the voters cannot spare node ${node}`
+      this.#retire(machine)
+    }
+    yield* this.#order(node, "member")
+    this.retired = undefined
+    if (!machine.up) machine.start()
+    while (this.#controller?.image.brokers.get(node)?.directoryId !== machine.directoryId) {
+      yield `node ${node} is not taken in`
+    }
+    this.#kernel.cover("operator.a node is taken in again")
+  }
+
+  /** Some partition has lost its majority, and so never lets go of the node. */
+  #isHeldForEver(node: number): boolean {
+    const image = this.#controller?.image
+    if (image === undefined) return false
+    return partitionsOf(image).some(({ replicas, directories, adding, target }) => {
+      const counted = replicas.filter((one) => !adding.includes(one))
+      const intact = counted.filter((one) => this.#nodes[one - 1]!.directoryId === directories[replicas.indexOf(one)])
+      return [...replicas, ...target].includes(node) && intact.length * 2 <= counted.length && this.#isLate
+    })
+  }
+
+  /** Half of the time for coming to rest has passed: what can be repaired is. */
+  get #isLate(): boolean {
+    const { safetyMs, livenessMs } = this.#kernel.options
+    return this.#kernel.nowMs() > safetyMs + livenessMs / 2
+  }
+
+  #standing(node: number): Standing | undefined {
+    const image = this.#controller?.image
+    return image === undefined ? undefined : standingOf(image, node)
+  }
+
+  *#order(node: number, standing: Standing): Steps {
+    this.#kernel.trace(-1, () => `operator: node ${node} is to be ${standing}`)
+    const command = { ...standingCommand(node, standing), commandId: `operator ${standing}` }
+    let done = false
+    for (let againMs = 0; !done; ) {
+      if (this.#kernel.nowMs() >= againMs) {
+        againMs = this.#kernel.nowMs() + ORDER_AGAIN_MS
+        this.#controller?.request({ _tag: "Propose", command }, (answer) => {
+          done ||= answer._tag === "Propose" && answer.error === "NONE"
+        })
+      }
+      yield `node ${node} cannot be made ${standing}`
+    }
+  }
+}
