@@ -18,6 +18,7 @@ import type {
 import type { Command, RegisterNode } from "../metadata/Command.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage } from "../metadata/MetadataImage.ts"
+import { replicasOn } from "../metadata/ReplayPartitions.ts"
 import { standingOf } from "../metadata/Standing.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { ControllerMessage, OperatorOrder } from "../peer/PeerMessage.ts"
@@ -325,10 +326,11 @@ export class ControlDesk {
 
   #register(): boolean {
     if (this.#registering || this.#ports.leader() === undefined) return false
-    // It has left, and only waits until nobody counts on its vote.
-    if (standingOf(this.#ports.image(), this.#host.node) === "gone") return false
-    this.#registering = true
     const { node, incarnation, directoryId } = this.#host
+    const image = this.#ports.image()
+    // It has left, and only waits until nobody counts on its vote; unless a command that was decided early has given it a replica.
+    if (standingOf(image, node) === "gone" && replicasOn(image, node) === 0) return false
+    this.#registering = true
     const { endpoints, rack } = this.#ports.registration
     const command = { _tag: "RegisterNode", nodeId: node, incarnation, directoryId, endpoints, rack } as const
     this.#ports.propose(command, (errorCode, result) => {

@@ -5,6 +5,7 @@ import { FAILOVER_SCENES } from "./failovers.ts"
 import { FORMATION_SCENES } from "./formation.ts"
 import { FORMER_LIFE_SCENES } from "./formerLives.ts"
 import { GROUP_SCENES } from "./groups.ts"
+import { LATE_PARTITION_SCENES } from "./latePartitions.ts"
 import { METADATA_SCENES } from "./metadata.ts"
 import { MOVE_SCENES } from "./moves.ts"
 import { NODE_SCENES } from "./nodes.ts"
@@ -28,6 +29,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...FORMATION_SCENES,
   ...FORMER_LIFE_SCENES,
   ...UNCLEAN_SCENES,
+  ...LATE_PARTITION_SCENES,
   ...REMOVAL_SCENES
 ]
 

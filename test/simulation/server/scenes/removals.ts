@@ -1,69 +1,43 @@
-/** Partitions that are placed by what a node knew, and get to the controller when one of their nodes has left. */
+/** Nodes that an operator removes, and commands that were decided before that and are applied in the middle of it. */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
-import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { standingCommand } from "@chronik-effect/core/metadata/Standing.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { standingCommand, standingOf } from "@chronik-effect/core/metadata/Standing.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { Context, Effect } from "effect"
+import { Context } from "effect"
 import type { Play, Scene } from "./Scene.ts"
 
-const storeOf = ({ cluster }: Scene, node: number) => Context.get(cluster.node(node).services!, MetadataStore)
+const TOPIC_ID = "AAAAAAAAAAAAAAAAAAAAZA"
 
-const propose = (scene: Scene, node: number, command: Command): CommandResult => {
-  const { process } = scene.cluster.node(node)
-  const results: Array<CommandResult> = []
-  const proposal = Effect.map(storeOf(scene, node).propose(command), (result) => results.push(result))
-  process!.call(() => scene.cluster.network.run(process!, proposal))
-  scene.until(`${command._tag} is answered`, () => results.length > 0)
-  return results[0]!
+const imageAt = ({ cluster }: Scene, node: number): MetadataImage =>
+  Context.get(cluster.node(node).services!, MetadataStore).image()
+
+/** As it comes from a node that decided it a while ago. */
+const proposeLate = ({ cluster }: Scene, at: number, command: Command): void => {
+  const { process, services } = cluster.node(at)
+  process!.call(() => void cluster.network.run(process!, Context.get(services!, MetadataStore).propose(command)))
 }
 
-const on = (node: number) => [{ replicas: [node], isr: [node], leader: node }]
-
-const creation = (name: string, node: number): Command => ({
-  _tag: "CreateTopic",
-  name,
-  topicId: `${name.repeat(20)}AA`,
-  internal: false,
-  partitions: on(node),
-  configs: []
-})
-
-const late = (forget: (node: number) => Command) => (scene: Scene) => {
-  const { controller } = scene
-  const [asked, gone] = scene.othersThan(controller) as [number, number]
-  const image = () => storeOf(scene, asked).image()
-  const first = { ...creation("a", gone), commandId: "first" }
-  propose(scene, asked, first)
-  propose(scene, asked, { _tag: "DeleteTopic", topicId: image().topic("a")!.topicId })
-  scene.cluster.node(gone).crash("killed")
-  scene.until("it is fenced", () => image().brokers.get(gone)!.fenced)
-  propose(scene, asked, forget(gone))
-  scene.until("it is forgotten", () => !image().brokers.has(gone))
-  scene.ask("a topic", (kafka) => createTopic(kafka, { name: "t", partitions: 1, replicationFactor: 1 }))
-  const { topicId } = image().topic("t")!
-  const more: Command = { _tag: "CreatePartitions", topicId, from: 1, partitions: on(gone) }
-  for (const node of [asked, controller]) {
-    for (const command of [creation("b", gone), more]) {
-      const result = propose(scene, node, command)
-      const isRefused = result._tag === "Rejected" && result.errorCode === ErrorCode.INVALID_REPLICA_ASSIGNMENT
-      scene.must(`${command._tag} is refused, not ${result._tag}`, isRefused)
-    }
-  }
-  scene.must("nothing is made", image().topicCount === 1 && image().topic("t")!.partitions.length === 1)
-  scene.must("one that comes again has the result of its first time", propose(scene, asked, first)._tag === "Applied")
+const restartsWithReplica = (scene: Scene): void => {
+  const { cluster, controller } = scene
+  const node = scene.othersThan(controller)[0]!
+  const partitions = [{ replicas: [node], isr: [node], leader: node }]
+  const topic = { name: "t", topicId: TOPIC_ID, internal: false, partitions, configs: [] }
+  cluster.leaving = node
+  proposeLate(scene, controller, standingCommand(node, "gone"))
+  proposeLate(scene, controller, { _tag: "CreateTopic", ...topic })
+  scene.until("it holds the topic", () => scene.partition(node, "t") !== undefined)
+  scene.must("it is said to be gone", standingOf(imageAt(scene, node), node) === "gone")
+  cluster.node(node).crash("killed")
+  scene.pass(1_000)
+  cluster.node(node).start()
+  scene.leaderOf("t", 0, node)
+  scene.until("it ends", () => cluster.node(node).retired)
 }
 
 export const REMOVAL_SCENES: ReadonlyArray<Play> = [
   {
-    name: "no partition is made on a node that has left",
+    name: "a node that got a replica as it left hands it on, also after a restart",
     nodes: 3,
-    play: late((node) => standingCommand(node, "leaving"))
-  },
-  {
-    name: "no partition is made on a node that was unregistered",
-    nodes: 3,
-    play: late((nodeId) => ({ _tag: "UnregisterNode", nodeId }))
+    play: restartsWithReplica
   }
 ]

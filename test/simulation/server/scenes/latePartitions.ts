@@ -1,0 +1,69 @@
+/** Partitions that are placed by what a node knew, and get to the controller when one of their nodes has left. */
+import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { standingCommand } from "@chronik-effect/core/metadata/Standing.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { Context, Effect } from "effect"
+import type { Play, Scene } from "./Scene.ts"
+
+const storeOf = ({ cluster }: Scene, node: number) => Context.get(cluster.node(node).services!, MetadataStore)
+
+const propose = (scene: Scene, node: number, command: Command): CommandResult => {
+  const { process } = scene.cluster.node(node)
+  const results: Array<CommandResult> = []
+  const proposal = Effect.map(storeOf(scene, node).propose(command), (result) => results.push(result))
+  process!.call(() => scene.cluster.network.run(process!, proposal))
+  scene.until(`${command._tag} is answered`, () => results.length > 0)
+  return results[0]!
+}
+
+const on = (node: number) => [{ replicas: [node], isr: [node], leader: node }]
+
+const creation = (name: string, node: number): Command => ({
+  _tag: "CreateTopic",
+  name,
+  topicId: `${name.repeat(20)}AA`,
+  internal: false,
+  partitions: on(node),
+  configs: []
+})
+
+const late = (forget: (node: number) => Command) => (scene: Scene) => {
+  const { controller } = scene
+  const [asked, gone] = scene.othersThan(controller) as [number, number]
+  const image = () => storeOf(scene, asked).image()
+  const first = { ...creation("a", gone), commandId: "first" }
+  propose(scene, asked, first)
+  propose(scene, asked, { _tag: "DeleteTopic", topicId: image().topic("a")!.topicId })
+  scene.cluster.node(gone).crash("killed")
+  scene.until("it is fenced", () => image().brokers.get(gone)!.fenced)
+  propose(scene, asked, forget(gone))
+  scene.until("it is forgotten", () => !image().brokers.has(gone))
+  scene.ask("a topic", (kafka) => createTopic(kafka, { name: "t", partitions: 1, replicationFactor: 1 }))
+  const { topicId } = image().topic("t")!
+  const more: Command = { _tag: "CreatePartitions", topicId, from: 1, partitions: on(gone) }
+  for (const node of [asked, controller]) {
+    for (const command of [creation("b", gone), more]) {
+      const result = propose(scene, node, command)
+      const isRefused = result._tag === "Rejected" && result.errorCode === ErrorCode.INVALID_REPLICA_ASSIGNMENT
+      scene.must(`${command._tag} is refused, not ${result._tag}`, isRefused)
+    }
+  }
+  scene.must("nothing is made", image().topicCount === 1 && image().topic("t")!.partitions.length === 1)
+  scene.must("one that comes again has the result of its first time", propose(scene, asked, first)._tag === "Applied")
+}
+
+export const LATE_PARTITION_SCENES: ReadonlyArray<Play> = [
+  {
+    name: "no partition is made on a node that has left",
+    nodes: 3,
+    play: late((node) => standingCommand(node, "leaving"))
+  },
+  {
+    name: "no partition is made on a node that was unregistered",
+    nodes: 3,
+    play: late((nodeId) => ({ _tag: "UnregisterNode", nodeId }))
+  }
+]
