@@ -20,6 +20,8 @@ export type Standing = (typeof STANDINGS)[number]
 
 export const standingOf = (image: MetadataImage, node: number): Standing | undefined => {
   const value = image.brokerConfigs.get(String(node))?.get(STANDING_CONFIG)
+  // An order that was decided while the node was known may be applied when it is forgotten: that brings nothing back.
+  if (value === "leaving" && !image.brokers.has(node)) return "gone"
   return STANDINGS.find((known) => known === value)
 }
 

@@ -2,6 +2,8 @@
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { standingCommand, standingOf } from "@chronik-effect/core/metadata/Standing.ts"
+import { setStanding } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
+import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
 import type { Play, Scene } from "./Scene.ts"
@@ -10,6 +12,11 @@ const TOPIC_ID = "AAAAAAAAAAAAAAAAAAAAZA"
 
 const imageAt = ({ cluster }: Scene, node: number): MetadataImage =>
   Context.get(cluster.node(node).services!, MetadataStore).image()
+
+const votersAt = ({ cluster }: Scene, node: number): ReadonlyArray<number> =>
+  Context.get(cluster.node(node).services!, MetadataLog)
+    .quorum()
+    .configuration.voters.map((voter) => voter.node)
 
 /** As it comes from a node that decided it a while ago. */
 const proposeLate = ({ cluster }: Scene, at: number, command: Command): void => {
@@ -34,10 +41,22 @@ const restartsWithReplica = (scene: Scene): void => {
   scene.until("it ends", () => cluster.node(node).retired)
 }
 
+const removedTwice = (scene: Scene): void => {
+  const { cluster, controller } = scene
+  const node = scene.othersThan(controller)[0]!
+  cluster.node(node).crash("killed")
+  scene.ask("the removal", (kafka) => setStanding(kafka, node, "leaving"))
+  scene.until("it is forgotten", () => !imageAt(scene, controller).brokers.has(node))
+  scene.must("it still votes", votersAt(scene, controller).includes(node))
+  proposeLate(scene, controller, standingCommand(node, "leaving"))
+  scene.until("it votes no more", () => !votersAt(scene, controller).includes(node))
+}
+
 export const REMOVAL_SCENES: ReadonlyArray<Play> = [
   {
     name: "a node that got a replica as it left hands it on, also after a restart",
     nodes: 3,
     play: restartsWithReplica
-  }
+  },
+  { name: "a dead node that is removed twice votes no more", nodes: 3, play: removedTwice }
 ]
