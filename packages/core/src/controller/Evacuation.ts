@@ -12,7 +12,7 @@ import { placeReplacement } from "../metadata/Placement.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
 import { isLeaving, standingCommand, standingOf } from "../metadata/Standing.ts"
 import { wantedReplicasCommand } from "../metadata/WantedReplicas.ts"
-import type { Tracked } from "./PartitionTable.ts"
+import { countsOn, type Tracked } from "./PartitionTable.ts"
 import type { Work } from "./Work.ts"
 
 export class Evacuation {
@@ -155,7 +155,3 @@ export class Evacuation {
     return this.#dueMs
   }
 }
-
-/** A partition that is only on its way to a node counts on it, too: it would wait for ever for one that is forgotten. */
-const countsOn = ({ image }: Tracked, node: number): boolean =>
-  image.replicas.includes(node) || image.target.includes(node)

@@ -75,10 +75,10 @@ export class PartitionTable {
     for (const partitions of this.#topics.values()) yield* partitions
   }
 
-  /** Those with a replica on this node, in the same order. No generator: a fence walks all of them in one turn. */
+  /** Those with a replica on this node or on their way to it, in the same order. No generator: a fence walks all of them in one turn. */
   forEachOn(node: number, visit: (tracked: Tracked) => void): void {
     for (const partitions of this.#topics.values()) {
-      for (const tracked of partitions) if (tracked.image.replicas.includes(node)) visit(tracked)
+      for (const tracked of partitions) if (countsOn(tracked, node)) visit(tracked)
     }
   }
 
@@ -155,6 +155,10 @@ export class PartitionTable {
     else led.add(tracked)
   }
 }
+
+/** A partition that is only on its way to a node counts on it, too: it would wait for ever for one that is forgotten. */
+export const countsOn = ({ image }: Tracked, node: number): boolean =>
+  image.replicas.includes(node) || image.target.includes(node)
 
 const NONE: ReadonlySet<Tracked> = new Set()
 
