@@ -90,8 +90,13 @@ export class Evacuation {
 
   /** Before the reassignments look at the partition: they take up what is wanted here. */
   review(tracked: Tracked): void {
-    if (this.#leaving.size === 0 || tracked.changing || tracked.intent !== undefined) return
-    const { image } = tracked
+    if (this.#leaving.size === 0 || tracked.changing) return
+    const { image, intent } = tracked
+    // The look that finds an operator's wish written down may be the last one that anything else asks for.
+    if (intent !== undefined) {
+      this.#waiting.add(tracked)
+      return
+    }
     const wanted = image.target.length > 0 ? image.target : countedReplicas(image).map(({ node }) => node)
     if (!wanted.some((node) => this.#leaving.has(node))) return
     const target = this.#successors(wanted, image.stream)
