@@ -18,7 +18,8 @@ const calm: Options = {
   ...{ uncleanElections: false, bias: "none", lossChance: 0, tailChance: 0, delayMs: 0.5, jitterMs: 0.5 },
   ...{ oneWayWeight: 0, partitionWeight: 0, isolateWeight: 0, bridgeWeight: 0, ringWeight: 0, slowLinkWeight: 0 },
   ...{ resetWeight: 0, membershipEveryMs: 0, wipesMax: 0, nodeSessionMs: 200, electionTimeoutMs: 150 },
-  ...{ fsyncMs: 1, fsyncJitterMs: 1, fsyncTailChance: 0, slowDiskWeight: 0 }
+  ...{ fsyncMs: 1, fsyncJitterMs: 1, fsyncTailChance: 0, slowDiskWeight: 0 },
+  ...{ wipesInMove: false, removesNode: false }
 }
 
 /** Three nodes and one partition, told to the two checkers alone. */
@@ -153,6 +154,18 @@ describe("a change of the counted replicas (rule 17)", () => {
     expect(() => run.image({ ...changed, replicas: [1], isr: [1], configVersion: 2 })).toThrow(
       rule("set-changed-unconfirmed")
     )
+  })
+
+  it("needs none to lose a disk that is given up, where the others are no majority (I5)", () => {
+    const [two, three] = [{ 2: { directoryId: "d2'" } }, { 3: { directoryId: "d3'" } }]
+    const without = (gone: number, lost: object) => () => {
+      const replicas = [1, 2, 3].filter((node) => node !== gone)
+      const directories = replicas.map((node) => `d${node}`)
+      new Decisions().image({ replicas, directories, leader: replicas[0]!, isr: [], configVersion: 1 }, { ...lost })
+    }
+    expect(without(3, { ...two, ...three })).not.toThrow()
+    expect(without(3, three)).toThrow(rule("set-changed-unconfirmed"))
+    expect(without(1, { ...two, ...three })).toThrow(rule("set-changed-unconfirmed"))
   })
 
   it("is confirmed when a majority of the new set holds what is committed", () => {

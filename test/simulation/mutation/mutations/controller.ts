@@ -1,6 +1,15 @@
 /** Bugs planted in the controller (`core/controller`). */
 import type { Mutation } from "../Mutation.ts"
-import { CONTROLLER_DIES, CRASHES, CUT_OFF, MAJORITY_LOST, NO_FAULTS, QUICK, REASSIGNED } from "./settings.ts"
+import {
+  CONTROLLER_DIES,
+  CRASHES,
+  CUT_OFF,
+  DEAD_REMOVED,
+  MAJORITY_LOST,
+  NO_FAULTS,
+  QUICK,
+  REASSIGNED
+} from "./settings.ts"
 
 const CONTROLLER = "packages/core/src/controller"
 const METADATA = "packages/core/src/metadata"
@@ -213,5 +222,22 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     replace: "return promised < 0 && this.#elections.promiseAhead(tracked, promised)",
     seedsMax: 80,
     sets: CONTROLLER_DIES
+  },
+  {
+    name: "controller: one of two is elected though their set is unconfirmed",
+    rule: "rule 17",
+    what: "Where the other disk is given up one replica elects, also when records may have been committed without it.",
+    file: `${CONTROLLER}/Elections.ts`,
+    find: "remaining >= majority || settledVersion !== image.configVersion",
+    replace: "remaining >= majority || settledVersion < 0",
+    seedsMax: 400,
+    sets: [
+      ...DEAD_REMOVED,
+      "reassignEveryMs=60",
+      "faultEveryMs=150",
+      "slowLinkWeight=1",
+      "slowDiskWeight=1",
+      "oneWayWeight=1"
+    ]
   }
 ]

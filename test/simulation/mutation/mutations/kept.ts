@@ -230,5 +230,23 @@ export const KEPT_MUTATIONS: ReadonlyArray<Mutation> = [
     find: "if (counted.length - givenUp.length < majorityOf(counted.length)) {",
     replace: "if (givenUp.length > 0 && !keepsQuorum(counted)) {",
     scenario: "controller/lost-while-away"
+  }),
+  kept({
+    name: "kept: a move to a node that leaves waits for it",
+    rule: "removal",
+    what: "The evacuation does not come back to a partition that it has passed over for an operator's wish.",
+    file: "packages/core/src/controller/Evacuation.ts",
+    find: "      this.#waiting.add(tracked)\n      return\n",
+    replace: "      return\n",
+    scenario: "controller/move-to-a-leaving-node"
+  }),
+  kept({
+    name: "kept: a move does not notice that its node is back",
+    rule: "removal",
+    what: "A registration makes the controller look only at partitions that have a replica there.",
+    file: "packages/core/src/controller/PartitionTable.ts",
+    find: "if (countsOn(tracked, node)) visit(tracked)",
+    replace: "if (tracked.image.replicas.includes(node)) visit(tracked)",
+    scenario: "controller/move-to-a-node-that-returns"
   })
 ]
