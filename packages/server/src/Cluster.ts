@@ -149,7 +149,10 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
   const noted = <E>(mark: { readonly refused: true } | { readonly removed: true }, error: E) =>
     Effect.gen(function* () {
       const { clusterId } = yield* Formation
-      yield* writeClusterFile(directory, { clusterId, voters: [], ...mark })
+      // The node ends in any case: nothing else would end one that the cluster no longer talks to.
+      yield* Effect.catch(writeClusterFile(directory, { clusterId, voters: [], ...mark }), ({ message }) =>
+        Effect.logWarning(`${directory} must not be started again, and that cannot be noted in it. ${message}`)
+      )
       return error
     })
   return Layer.effectDiscard(

@@ -52,11 +52,24 @@ const removedTwice = (scene: Scene): void => {
   scene.until("it votes no more", () => !votersAt(scene, controller).includes(node))
 }
 
+const cannotNote = (scene: Scene): void => {
+  const { cluster, controller } = scene
+  const node = scene.othersThan(controller)[0]!
+  cluster.leaving = node
+  scene.ask("the removal", (kafka) => setStanding(kafka, node, "leaving"))
+  scene.until("it votes no more", () => !votersAt(scene, controller).includes(node))
+  scene.pass(50)
+  cluster.disk(node).trouble = "full"
+  scene.until("it ends", () => cluster.node(node).retired)
+  scene.must("its disk has refused the note", cluster.disk(node).refused > 0)
+}
+
 export const REMOVAL_SCENES: ReadonlyArray<Play> = [
   {
     name: "a node that got a replica as it left hands it on, also after a restart",
     nodes: 3,
     play: restartsWithReplica
   },
-  { name: "a dead node that is removed twice votes no more", nodes: 3, play: removedTwice }
+  { name: "a dead node that is removed twice votes no more", nodes: 3, play: removedTwice },
+  { name: "a node that is removed ends, also when its disk cannot note that", nodes: 3, play: cannotNote }
 ]
