@@ -28,7 +28,7 @@ export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?
   const [state, setState] = useState<{ value?: Success<T>; error?: CallError }>({})
   const [round, setRound] = useState(0)
   const text = JSON.stringify(payload)
-  // biome-ignore lint/correctness/useExhaustiveDependencies: the text is the payload, and a new round asks again
+  // The text stands for the payload, and a new round asks again.
   useEffect(() => {
     const ended = new AbortController()
     let timer: number | undefined
@@ -76,7 +76,6 @@ export function useStream<T extends StreamTag>(
   const [followed, setFollowed] = useState<Followed<Item<T>>>({ items: [], state: "open", error: undefined })
   const waiting = useRef<Array<Item<T>>>([])
   const text = JSON.stringify(payload)
-  // biome-ignore lint/correctness/useExhaustiveDependencies: the text is the payload
   useEffect(() => {
     if (payload === undefined) return
     const ended = new AbortController()

@@ -30,6 +30,8 @@ const restartsWithReplica = (scene: Scene): void => {
   const partitions = [{ replicas: [node], isr: [node], leader: node }]
   const topic = { name: "t", topicId: TOPIC_ID, internal: false, partitions, configs: [] }
   cluster.leaving = node
+  scene.until("the controller knows it", () => imageAt(scene, controller).brokers.has(node))
+  // In one turn: the topic is admitted before the other command is applied.
   proposeLate(scene, controller, standingCommand(node, "gone"))
   proposeLate(scene, controller, { _tag: "CreateTopic", ...topic })
   scene.until("it holds the topic", () => scene.partition(node, "t") !== undefined)
