@@ -56,7 +56,7 @@ it("logs in again on the same connection, as the same user only", async () => {
 })
 
 it("says for how long a login holds, and ends the connection after that", async () => {
-  await using broker = await startBroker({ users: USERS, config: { "connections.max.reauth.ms": 300 } })
+  await using broker = await startBroker({ users: USERS, config: { "connections.max.reauth.ms": 1_000 } })
   const lifetimes = await connected(broker.port, (connection) =>
     Effect.gen(function* () {
       yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism: "PLAIN" })
