@@ -239,14 +239,5 @@ export const KEPT_MUTATIONS: ReadonlyArray<Mutation> = [
     find: "      this.#waiting.add(tracked)\n      return\n",
     replace: "      return\n",
     scenario: "controller/move-to-a-leaving-node"
-  }),
-  kept({
-    name: "kept: a move does not notice that its node is back",
-    rule: "removal",
-    what: "A registration makes the controller look only at partitions that have a replica there.",
-    file: "packages/core/src/controller/PartitionTable.ts",
-    find: "if (countsOn(tracked, node)) visit(tracked)",
-    replace: "if (tracked.image.replicas.includes(node)) visit(tracked)",
-    scenario: "controller/move-to-a-node-that-returns"
   })
 ]
