@@ -8,6 +8,7 @@
  */
 import { Consumer } from "@platformatic/kafka"
 import { Kafka, logLevel } from "kafkajs"
+import { kafkaJsSpinGuard } from "../support/KafkaJsSpin.ts"
 
 /**
  * Whoever is gone without a word is missed after this time: so is a client that asks for a new member id after its broker's
@@ -113,6 +114,7 @@ export const kafkaJsMember = (parts: MemberParts): GroupMember => {
 }
 
 const kafkaJsConsumer = ({ name, bootstrap, groupId }: MemberParts, log: Log) => {
+  const endSpin = kafkaJsSpinGuard()
   const retry = { initialRetryTime: 20, maxRetryTime: 200, retries: 50 }
   const kafka = new Kafka({
     clientId: name,
@@ -124,6 +126,7 @@ const kafkaJsConsumer = ({ name, bootstrap, groupId }: MemberParts, log: Log) =>
     logCreator:
       () =>
       ({ namespace, log: { message, timestamp, logger, stack, ...rest } }) => {
+        endSpin(message)
         const { size, data, payload, ...shown } = rest as Record<string, unknown>
         log.note(`${namespace} ${message} ${JSON.stringify(shown).slice(0, 300)}`)
       }
