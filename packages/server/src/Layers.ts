@@ -31,6 +31,7 @@ import { KafkaPort } from "./network/KafkaPort.ts"
 import { EventLog, Events } from "./observe/EventLog.ts"
 import { FiberRegistry, Fibers } from "./observe/Fibers.ts"
 import { MeasureSet, Measures } from "./observe/Measures.ts"
+import { NodeHealth, ProblemList } from "./observe/NodeHealth.ts"
 import { FlightRecorder, Recorder } from "./observe/Recorder.ts"
 import { tellSlowRequests } from "./observe/SlowRequests.ts"
 import type { StartReport } from "./observe/StartReport.ts"
@@ -290,6 +291,7 @@ export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR> {
 const Observed = Layer.mergeAll(
   Layer.sync(Measures, () => new MeasureSet()),
   Layer.sync(Fibers, () => new FiberRegistry()),
+  Layer.sync(NodeHealth, () => new ProblemList()),
   Layer.effectContext(
     Effect.sync(() => {
       const events = new EventLog()

@@ -1,0 +1,27 @@
+/** A condition on one node that an operator should know about. It lasts until the component that reported it clears it. */
+
+/**
+ * - `disk-full`, `disk-stalled`: the node cannot write, so none of its replicas acknowledges records
+ * - `replica-failed`: one replica is damaged or has broken an invariant; it has `topic` and `partition`
+ * - `records-conflict`: committed records contradict the leader's log and were saved to a file; it has `topic` and `partition`
+ * - `no-controller`: the node has had no contact with a controller for a session timeout
+ */
+export const PROBLEM_KINDS = [
+  "disk-full",
+  "disk-stalled",
+  "replica-failed",
+  "records-conflict",
+  "no-controller"
+] as const
+export type ProblemKind = (typeof PROBLEM_KINDS)[number]
+
+export interface Problem {
+  readonly kind: ProblemKind
+  /** What failed, why, and what to do. Complete sentences that do not name the node. */
+  readonly message: string
+  readonly topic?: string
+  readonly partition?: number
+}
+
+/** A node has at most one problem per key. */
+export type ProblemKey = Omit<Problem, "message">

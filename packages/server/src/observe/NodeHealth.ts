@@ -1,0 +1,48 @@
+/**
+ * The current problems of this node. Every health check reads this one list, so that all of them agree.
+ *
+ * The list is in memory. A component whose problem outlasts a restart reports it again at startup.
+ */
+import type { Problem, ProblemKey } from "@chronik-effect/core/node/Problem.ts"
+import { Context } from "effect"
+
+export type ProblemListener = (problem: Problem, change: "reported" | "cleared") => void
+
+const keyOf = ({ kind, topic, partition }: ProblemKey): string => `${kind}/${topic ?? ""}/${partition ?? ""}`
+
+export class ProblemList {
+  readonly #problems = new Map<string, Problem>()
+  readonly #listeners = new Set<ProblemListener>()
+
+  /** Replaces the problem with the same key. Repeating an unchanged problem has no effect. */
+  report(problem: Problem): void {
+    const key = keyOf(problem)
+    if (this.#problems.get(key)?.message === problem.message) return
+    this.#problems.set(key, problem)
+    for (const listener of this.#listeners) listener(problem, "reported")
+  }
+
+  clear(problemKey: ProblemKey): void {
+    const key = keyOf(problemKey)
+    const problem = this.#problems.get(key)
+    if (problem === undefined) return
+    this.#problems.delete(key)
+    for (const listener of this.#listeners) listener(problem, "cleared")
+  }
+
+  /** Oldest first. */
+  get all(): ReadonlyArray<Problem> {
+    return [...this.#problems.values()]
+  }
+
+  /** Calls back on each change until the returned function is called. */
+  listen(listener: ProblemListener): () => void {
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
+  }
+}
+
+/** One per node. Components that are started outside a node share a default. */
+export const NodeHealth: Context.Reference<ProblemList> = Context.Reference("chronik/NodeHealth", {
+  defaultValue: () => new ProblemList()
+})
