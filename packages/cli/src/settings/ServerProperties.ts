@@ -8,7 +8,8 @@ import * as Result from "effect/Result"
 import { usage } from "../CliFailure.ts"
 import { applyBrokerSetting, isKafkaName } from "./BrokerSettings.ts"
 import { parseProperties } from "./Properties.ts"
-import { type Draft, settingByName } from "./Setting.ts"
+import { settingByName } from "./Setting.ts"
+import { attempt, type Settling } from "./Settling.ts"
 
 /** The keys that say together where clients are served. */
 const LISTENER_KEYS = [
@@ -19,45 +20,80 @@ const LISTENER_KEYS = [
 ]
 
 /** One listener without protection is what a node has anyway: it is set like that one, so that a flag can say another port. */
-function applyListeners(all: ReadonlyMap<string, string>, path: string, draft: Draft): void {
-  const keys = new Map(LISTENER_KEYS.flatMap((name) => (all.has(name) ? [[name, all.get(name)!] as const] : [])))
+function applyListeners(all: ReadonlyMap<string, KafkaProperty>, source: string, { draft, origins }: Settling): void {
+  const keys = new Map(LISTENER_KEYS.flatMap((name) => (all.has(name) ? [[name, all.get(name)!.value] as const] : [])))
   if (!keys.has("listeners") && !keys.has("advertised.listeners")) return
   const listeners = listenersOf({ host: defaultNodeConfig.host, kafkaPort: defaultNodeConfig.kafkaPort }, keys)
-  if (Result.isFailure(listeners)) throw usage(`In ${path}: ${listeners.failure}`)
+  if (Result.isFailure(listeners)) throw usage(`In ${source}: ${listeners.failure}`)
   const [first, ...others] = listeners.success
   if (others.length === 0 && first!.name === DEFAULT_LISTENER && first!.protocol === "PLAINTEXT") {
     if (keys.has("listeners")) {
       draft.host = first!.host
       draft.kafkaPort = first!.port
+      for (const setting of ["host", "kafka-port"]) origins.set(setting, all.get("listeners")!.origin)
     }
-    if (first!.advertised !== undefined) draft.advertised = first!.advertised
+    if (first!.advertised !== undefined) {
+      draft.advertised = first!.advertised
+      origins.set("advertised-addr", all.get("advertised.listeners")!.origin)
+    }
     return
   }
-  for (const [name, value] of keys) if (value.trim() !== "") draft.broker.set(name, value.trim())
+  for (const [name, value] of keys) {
+    if (value.trim() === "") continue
+    draft.broker.set(name, value.trim())
+    origins.set(name, all.get(name)!.origin)
+  }
 }
 
 /** Refused rather than left out: whoever wrote them counts on them. */
 const PROTECTION = /^(authorizer\.class\.name|sasl\..*|ssl\.(keystore|truststore|client\.auth).*)$/
 
-/** Reads the properties into the draft; gives back the names that mean nothing here. */
-export function applyProperties(path: string, text: string, draft: Draft): ReadonlyArray<string> {
-  const properties = parseProperties(text)
-  const all = new Map(properties.map(({ name, value }) => [name, value]))
-  applyListeners(all, path, draft)
+/** One of Kafka's properties, from a file or a variable. */
+export interface KafkaProperty {
+  readonly name: string
+  readonly value: string
+  /** For messages: `"ssl.client.auth" in server.properties (line 3)`, or `The variable KAFKA_SSL_CLIENT_AUTH`. */
+  readonly where: string
+  /** For `config print`: the file's path or the variable's name. */
+  readonly origin: string
+}
+
+export const propertiesOfFile = (path: string, text: string): ReadonlyArray<KafkaProperty> =>
+  parseProperties(text).map(({ name, value, line }) => ({
+    name,
+    value,
+    where: `"${name}" in ${path} (line ${line})`,
+    origin: path
+  }))
+
+/** Reads the properties of one source into the draft. The last property of a name wins. `source` names them all in messages. */
+export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source: string, settling: Settling): void {
+  const { draft, origins } = settling
+  const properties = new Map(given.map((property) => [property.name, property]))
+  attempt(settling, () => applyListeners(properties, source, settling))
   const ignored: Array<string> = []
-  for (const { name, value, line } of properties) {
-    const where = `"${name}" in ${path} (line ${line})`
-    const set = (setting: string, written: string) => settingByName.get(setting)!.read(written, where, draft)
-    if (value.trim() === "") continue
-    if (LISTENER_KEYS.includes(name)) continue
-    if (name === "log.dirs" || name === "log.dir") {
-      if (value.includes(",")) throw usage(`${where} names several directories, and a node has one: leave one there.`)
-      set("data-dir", value)
-    } else if (name === "node.id" || name === "broker.id") set("node-id", value)
-    else if (isKafkaName(name)) applyBrokerSetting(name, value, where, draft.broker)
-    else if (PROTECTION.test(name)) {
-      throw usage(`${where} asks for protection that this version does not have: remove it if the node may do without.`)
-    } else ignored.push(name)
+  for (const { name, value, where, origin } of properties.values()) {
+    const set = (setting: string) => {
+      settingByName.get(setting)!.read(value, where, draft)
+      origins.set(setting, origin)
+    }
+    if (value.trim() === "" || LISTENER_KEYS.includes(name)) continue
+    attempt(settling, () => {
+      if (name === "log.dirs" || name === "log.dir") {
+        if (value.includes(",")) throw usage(`${where} names several directories, and a node has one: leave one there.`)
+        set("data-dir")
+      } else if (name === "node.id" || name === "broker.id") set("node-id")
+      else if (isKafkaName(name)) {
+        applyBrokerSetting(name, value, where, draft.broker)
+        origins.set(name, origin)
+      } else if (PROTECTION.test(name)) {
+        throw usage(
+          `${where} asks for protection that this version does not have: remove it if the node may do without.`
+        )
+      } else ignored.push(name)
+    })
   }
-  return ignored
+  if (ignored.length > 0) {
+    settling.warnings.push(`These lines of ${source} mean nothing to chronik-effect: ${ignored.join(", ")}.`)
+  }
 }

@@ -16,8 +16,9 @@ import { fileText } from "./FileText.ts"
 import { checkListeners } from "./ListenerChecks.ts"
 import { checkPeers, secretOf } from "./PeerChecks.ts"
 import { areProperties } from "./Properties.ts"
-import { applyProperties } from "./ServerProperties.ts"
-import { type Draft, SETTINGS, type Setting, settingByName, variableOf } from "./Setting.ts"
+import { applyKafkaProperties, propertiesOfFile } from "./ServerProperties.ts"
+import { SETTINGS, type Setting, settingByName, variableOf } from "./Setting.ts"
+import { attempt, type Settling, throwProblems } from "./Settling.ts"
 
 export interface SourceInput {
   /** By flag name, as the command line gave them; `set` holds the `name=value` pairs and `config` the file. */
@@ -35,30 +36,15 @@ export interface Settled {
   readonly origins: ReadonlyMap<string, string>
 }
 
-/** The draft, and what is remembered on the way. */
-interface Settling {
-  readonly draft: Draft
-  readonly warnings: Array<string>
-  readonly origins: Map<string, string>
-}
-
 const BROKER_TABLE = "broker"
 const VARIABLE_PREFIX = "CHRONIK_"
 const BROKER_VARIABLE_PREFIX = "CHRONIK_BROKER_"
-/** Settings that a file of Kafka's can give, and where they are in the draft. */
-const SETTING_KEYS = [
-  { name: "data-dir", key: "dataDir" },
-  { name: "host", key: "host" },
-  { name: "kafka-port", key: "kafkaPort" },
-  { name: "advertised-addr", key: "advertised" },
-  { name: "node-id", key: "nodeId" }
-] as const
 /** Variables that other commands read. */
 const OTHER_VARIABLES = ["CHRONIK_CONFIG", "CHRONIK_BOOTSTRAP_SERVER", "CHRONIK_ADMIN"]
 
-/** Puts the three sources together. Throws a `CliFailure` with one sentence for whatever is wrong first. */
+/** Puts the three sources together. Throws a `CliFailure` that lists all rejected broker configs. */
 export function settle(input: SourceInput): Settled {
-  const settling: Settling = { draft: { broker: new Map() }, warnings: [], origins: new Map() }
+  const settling: Settling = { draft: { broker: new Map() }, warnings: [], origins: new Map(), problems: [] }
   const path = input.flags.get("config")?.[0] ?? given(input.env, "CHRONIK_CONFIG")
   if (path !== undefined) applyFile(path, readFile(atHome(path, input.env), input), settling)
   applyEnvironment(input.env, settling)
@@ -72,8 +58,9 @@ export function settle(input: SourceInput): Settled {
       : { clusterSecret: secretOf(readFile(secretPath, input, "cluster secret"), secretPath) }
   const admin = adminOf(settling.draft, (file) => readFile(atHome(file, input.env), input, "admin key"))
   const values = { ...defaultNodeConfig, ...settled, ...secret, ...(admin === undefined ? {} : { admin }) }
-  checkPeers(values)
-  checkListeners(values, settling.draft)
+  attempt(settling, () => checkPeers(values))
+  checkListeners(values, settling)
+  throwProblems(settling)
   return { values, warnings: settling.warnings, origins: settling.origins }
 }
 
@@ -118,7 +105,7 @@ function applyBroker(name: string, text: string, where: string, origin: string, 
   if (origin === "--set" && isSecret(name)) {
     throw usage(`--set shows ${name} to every user of this machine: put it into the file of --config.`)
   }
-  applyBrokerSetting(name, text, where, draft.broker)
+  attempt(settling, () => applyBrokerSetting(name, text, where, draft.broker))
   if (name === "listeners") {
     delete draft.listeners
     // What a weaker source has said; of the same one it is a contradiction, which is found at the end.
@@ -192,7 +179,7 @@ function applyEnvironment(env: SourceInput["env"], settling: Settling): void {
 
 function applyFile(path: string, text: string, settling: Settling): void {
   const table = path.endsWith(".properties") || areProperties(text, isKafkaName) ? undefined : parseFile(path, text)
-  if (table === undefined) return applyKafkaFile(path, text, settling)
+  if (table === undefined) return applyKafkaProperties(propertiesOfFile(path, text), path, settling)
   refuseTwoModes((name) => table[name] === true, `The keys "ephemeral" and "unsafe-no-fsync" of ${path}`)
   for (const [key, value] of Object.entries(table)) {
     if (key === BROKER_TABLE && isTable(value)) {
@@ -212,24 +199,15 @@ function applyFile(path: string, text: string, settling: Settling): void {
   }
 }
 
-/** Kafka's `server.properties`. */
-function applyKafkaFile(path: string, text: string, { draft, warnings, origins }: Settling): void {
-  const before = new Map(Object.entries(draft))
-  const ignored = applyProperties(path, text, draft)
-  for (const name of draft.broker.keys()) origins.set(name, path)
-  for (const { name, key } of SETTING_KEYS) if (draft[key] !== before.get(key)) origins.set(name, path)
-  if (ignored.length > 0) warnings.push(`These lines of ${path} mean nothing to chronik-effect: ${ignored.join(", ")}.`)
-}
-
 function parseFile(path: string, text: string): Record<string, unknown> {
   try {
     return parseToml(text)
   } catch (error) {
     if (!(error instanceof TomlError)) throw error
     const reason = error.message.split("\n")[0]!.replace(/^Invalid TOML document: /, "")
-    const written = text.split("\n")[error.line - 1]?.trim() ?? ""
+    // The line itself is not shown: it may hold a password.
     throw usage(
-      `The configuration file ${path} is not valid TOML: line ${error.line}, column ${error.column}: ${reason} ("${written}").`
+      `The configuration file ${path} is not valid TOML: line ${error.line}, column ${error.column}: ${reason}.`
     )
   }
 }

@@ -1,0 +1,27 @@
+/** The state of reading a node's settings from all sources. Problems are collected, so that one start reports all of them. */
+import { CliFailure, usage } from "../CliFailure.ts"
+import type { Draft } from "./Setting.ts"
+
+export interface Settling {
+  readonly draft: Draft
+  readonly warnings: Array<string>
+  /** The source of each value, by the name of the setting or of the broker config. */
+  readonly origins: Map<string, string>
+  /** One sentence per rejected setting. Any entry fails the start. */
+  readonly problems: Array<string>
+}
+
+/** Runs one step. A `CliFailure` is recorded as a problem, and reading continues. */
+export function attempt({ problems }: Settling, step: () => void): void {
+  try {
+    step()
+  } catch (error) {
+    if (!(error instanceof CliFailure)) throw error
+    problems.push(error.message)
+  }
+}
+
+export function throwProblems({ problems }: Settling): void {
+  if (problems.length === 1) throw usage(problems[0]!)
+  if (problems.length > 1) throw usage(`${problems.length} settings are rejected:\n- ${problems.join("\n- ")}`)
+}
