@@ -55,7 +55,8 @@ export class Reports {
 
   #speaksOfMore(report: PartitionReport): boolean {
     const tracked = this.#work.partitions.get(report.topicId, report.partition)
-    if (tracked === undefined) return true
+    // An in-sync set may name a node that is still fenced in this image.
+    if (tracked === undefined || report.report._tag === "InSync") return true
     const { leaderEpoch, configVersion } = tracked.image
     return report.epoch > leaderEpoch || (report.epoch === leaderEpoch && report.configVersion > configVersion)
   }

@@ -471,7 +471,10 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** Who did not answer is asked ever more seldom, and is missing from every quorum until he is: not so a node that is back. */
   #greetReturned(before: MetadataImage["brokers"], image: MetadataImage): void {
     const returned = [...image.brokers.values()].filter((one) => !one.fenced && one !== before.get(one.nodeId))
-    for (const { nodeId } of returned) this.disconnected(nodeId)
+    for (const { nodeId } of returned) {
+      this.disconnected(nodeId)
+      for (const { replica } of this.hosted.values()) replica.returned(this.#host.nowMs(), nodeId)
+    }
     if (returned.length > 0) this.#reportReturned(image)
   }
 

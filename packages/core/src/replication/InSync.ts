@@ -40,6 +40,14 @@ export class InSyncSet<D> {
     this.#stale = true
   }
 
+  /** The follower's node was fenced or has restarted. It gets no grace period: if it lacks records, it has to catch up first. */
+  returned(nowMs: number, assignment: Assignment, followers: Followers, follower: FollowerProgress): void {
+    if (this.#leavesAt(follower, this.#seat.log.end.offset) === Number.POSITIVE_INFINITY) return
+    follower.inSync = false
+    this.#stale = true
+    this.tick(nowMs, assignment, followers, this.#seat.log.end.offset)
+  }
+
   /** Followers that have caught up join; who falls behind leaves by `tick`. `offsetOf`: -1 when the marker is not held. */
   update(
     nowMs: number,

@@ -211,6 +211,11 @@ export class Leader<D> {
     this.#wake(nowMs, follower)
   }
 
+  returned(nowMs: number, node: number): void {
+    const follower = this.progress(node)
+    if (follower !== undefined) this.#inSync.returned(nowMs, this.#assignment, this.#followers, follower)
+  }
+
   /** A refusal counts from those only whom this leader sends to. */
   knows(replica: ReplicaId): boolean {
     return this.#followerOf(replica) !== undefined

@@ -62,6 +62,8 @@ export interface ProgressView {
   readonly match: Point | undefined
   readonly next: Point
   readonly inflightBytes: number
+  /** When the follower last held the leader's whole log. Meaningful only while it lacks records. */
+  readonly lastCaughtUpMs: number
 }
 
 /** A frame of an epoch or a version that the metadata here does not know yet. */
@@ -216,8 +218,8 @@ export class Replica<D> {
   progress(node: number): ProgressView | undefined {
     const follower = this.#leader?.progress(node)
     if (follower === undefined) return undefined
-    const { mode, match, next, inflightBytes } = follower
-    return { mode, match, next, inflightBytes }
+    const { mode, match, next, inflightBytes, lastCaughtUpMs } = follower
+    return { mode, match, next, inflightBytes, lastCaughtUpMs }
   }
   /** A leader's: `node` has not confirmed the log up to `end`, and something is on the way to it. */
   isAwaited(node: number, end: Point): boolean {
@@ -333,6 +335,11 @@ export class Replica<D> {
   /** The connection to `node` broke: what was on the way is forgotten, and it is probed again. */
   disconnected(nowMs: number, node: number): void {
     this.#leader?.disconnected(nowMs, node)
+  }
+
+  /** The node has restarted or is no longer fenced. */
+  returned(nowMs: number, node: number): void {
+    this.#leader?.returned(nowMs, node)
   }
 
   /** Parks appends until `target` holds everything (rule 14). */
