@@ -39,7 +39,12 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
   const port = config.peerPort ?? peers.find(({ node }) => node === config.nodeId)?.port ?? 0
   const Links = Layer.unwrap(
     Effect.map(SelfIdentity, (own) =>
-      PeerLinks.layer({ host: config.host, port, secret: config.clusterSecret, identity: () => own.current })
+      PeerLinks.layer({
+        host: config.peerHost ?? config.host,
+        port,
+        secret: config.clusterSecret,
+        identity: () => own.current
+      })
     )
   ).pipe(Layer.provide(peersUseTls(config) ? layerPeerSecurity(config) : Layer.empty))
   const Reaching = Layer.effectDiscard(

@@ -82,8 +82,14 @@ interface NodeSettings {
   readonly peers?: ReadonlyArray<PeerSetting> | undefined
   /** Where it listens for them; absent: at the port that `peers` gives this node. */
   readonly peerPort?: number | undefined
-  /** What the nodes prove to each other. Not needed while all listen on the loopback interface. */
+  /** The address that the peer port binds; absent: `host`. */
+  readonly peerHost?: string | undefined
+  /** What the nodes prove to each other. Optional only on loopback, without logins and without an authorizer. */
   readonly clusterSecret?: Uint8Array | undefined
+  /** Also accepted while the cluster changes its secret, one node at a time. `none`: the cluster had no secret. */
+  readonly previousClusterSecret?: Uint8Array | "none" | undefined
+  /** The Kafka settings of this node declare a controller listener that asks for no password. */
+  readonly peersWithoutSecret?: boolean | undefined
   /** Absent: nowhere, but for `serve`, which has a default. */
   readonly admin?: AdminSetting | "off" | undefined
   /** Only in a cluster that is there to be tried out and broken. */

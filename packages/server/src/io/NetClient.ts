@@ -9,6 +9,7 @@ import * as Context from "effect/Context"
 import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
 import { idleDescriptor, writeTo } from "./DirectWrite.ts"
+import type { NameCache } from "./NameCache.ts"
 
 export class ConnectFailed extends Data.TaggedError("ConnectFailed")<{
   readonly host: string
@@ -91,6 +92,8 @@ export interface ConnectOptions {
   readonly host: string
   readonly port: number
   readonly timeoutMs: number
+  /** Resolves `host`. With it, `timeoutMs` starts when the address is known. */
+  readonly names?: NameCache | undefined
 }
 
 export type Connect = (
@@ -104,13 +107,17 @@ export const connectSocket: Connect = (options, handlers) =>
 
 const connectHere: Connect = (options, handlers) =>
   Effect.callback((resume) => {
-    const { host, port, timeoutMs, tls } = options
-    const socket = tls === undefined ? net.connect({ host, port, noDelay: true }) : connectTls(options, tls)
+    const { host, port, timeoutMs, tls, names } = options
+    const lookup = names !== undefined && net.isIP(host) === 0 ? lookupIn(names) : undefined
+    const target = { host, port, ...(lookup === undefined ? {} : { lookup }) }
+    const socket = tls === undefined ? net.connect({ ...target, noDelay: true }) : connectTls(target, tls)
     const fail = (code: string) => {
       socket.destroy()
       resume(Effect.fail(new ConnectFailed({ host, port, code })))
     }
-    socket.setTimeout(timeoutMs, () => fail("timeout"))
+    const startTimer = () => socket.setTimeout(timeoutMs, () => fail("timeout"))
+    if (lookup === undefined) startTimer()
+    else socket.once("lookup", startTimer)
     socket.once("error", (error: NodeJS.ErrnoException) => fail(error.code ?? error.message))
     socket.once(tls === undefined ? "connect" : "secureConnect", () => {
       socket.removeAllListeners("error")
@@ -120,11 +127,18 @@ const connectHere: Connect = (options, handlers) =>
     return Effect.sync(() => socket.destroy())
   })
 
-const connectTls = ({ host, port }: ConnectOptions, tls: ClientTls): net.Socket => {
+const lookupIn =
+  (names: NameCache): net.LookupFunction =>
+  (host, { all }, done) =>
+    names.lookup(host, (error, addresses) =>
+      all === true ? done(error, [...addresses]) : done(error, addresses[0]?.address ?? "", addresses[0]?.family)
+    )
+
+const connectTls = (target: net.TcpNetConnectOpts & { readonly host: string }, tls: ClientTls): net.Socket => {
+  const { host } = target
   const { connect } = process.getBuiltinModule("node:tls")
   return connect({
-    host,
-    port,
+    ...target,
     ...(net.isIP(host) === 0 ? { servername: host } : {}),
     ...(tls.authorities === undefined ? {} : { ca: tls.authorities }),
     ...(tls.cert === undefined ? {} : { cert: tls.cert, key: tls.key }),

@@ -7,6 +7,7 @@
  */
 import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { Deferred, Duration, Effect, Exit, Random } from "effect"
+import { NameCache } from "../io/NameCache.ts"
 import { type ClientSocket, connectSocket } from "../io/NetClient.ts"
 import type { Turn, Turnable } from "../io/Turn.ts"
 import { Caller, type Credentials, type Step } from "./PeerAuthentication.ts"
@@ -38,6 +39,7 @@ const PING = frame(FrameType.Ping, [])
 
 export class PeerLink implements Turnable {
   readonly #parts: LinkParts
+  readonly #names = new NameCache()
   #socket: ClientSocket | undefined
   #open = false
   #staged: Array<Uint8Array> = []
@@ -142,7 +144,7 @@ export class PeerLink implements Turnable {
       })
       const connected = yield* Effect.result(
         connectSocket(
-          { host: peer.host, port: peer.port, timeoutMs: CONNECT_MS_MAX },
+          { host: peer.host, port: peer.port, timeoutMs: CONNECT_MS_MAX, names: this.#names },
           { data: (bytes) => take(frames, bytes, end), closed: (reason) => end(`The connection ended: ${reason}.`) }
         )
       )

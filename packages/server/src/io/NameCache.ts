@@ -1,0 +1,47 @@
+/**
+ * The addresses of one host name, for a connection that is opened again and again.
+ *
+ * Every attempt looks the name up, but at most one lookup runs at a time. If the name server is slow or unreachable, the attempt
+ * uses the last known addresses, and the late result is kept for the next attempt.
+ */
+import type { LookupAddress } from "node:dns"
+
+type Resolved = (error: NodeJS.ErrnoException | null, addresses: ReadonlyArray<LookupAddress>) => void
+export type Resolve = (host: string, done: Resolved) => void
+
+/** How long an attempt waits for a lookup if it has addresses to fall back on. */
+const FRESH_WAIT_MS = 200
+
+const resolveHere: Resolve = (host, done) => process.getBuiltinModule("node:dns").lookup(host, { all: true }, done)
+
+export class NameCache {
+  readonly #resolve: Resolve
+  readonly #waiting = new Set<Resolved>()
+  #known: ReadonlyArray<LookupAddress> | undefined
+  #isResolving = false
+
+  constructor(resolve: Resolve = resolveHere) {
+    this.#resolve = resolve
+  }
+
+  /** Calls `done` once. */
+  lookup(host: string, done: Resolved): void {
+    const known = this.#known
+    const timer = known && setTimeout(() => finish(null, known), FRESH_WAIT_MS)
+    const finish: Resolved = (error, addresses) => {
+      clearTimeout(timer)
+      this.#waiting.delete(finish)
+      done(error, addresses)
+    }
+    this.#waiting.add(finish)
+    if (this.#isResolving) return
+    this.#isResolving = true
+    this.#resolve(host, (error, addresses) => {
+      this.#isResolving = false
+      if (error === null) this.#known = addresses
+      // The name server says that the name is gone: its address may belong to another host by now.
+      else if (error.code === "ENOTFOUND") this.#known = undefined
+      for (const waiter of [...this.#waiting]) waiter(this.#known === undefined ? error : null, this.#known ?? [])
+    })
+  }
+}
