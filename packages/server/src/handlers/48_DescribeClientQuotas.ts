@@ -5,10 +5,11 @@
  * default, 2 whatever. `strict`: the entity has no type that the filter does not name; without it an empty filter matches
  * everything.
  *
- * Entries come sorted by entity, values by key.
+ * Kafka's order comes from hash maps and is not specified, but client test suites compare whole lists. The order here matches it in
+ * the usual cases: an entity of one type precedes those of two, and values follow `KEY_ORDER`.
  * @see KIP-546
  */
-import type { ClientQuota } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import type { ClientQuota, QuotaKey } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   DescribeClientQuotasApi,
@@ -24,6 +25,14 @@ type Component = DescribeClientQuotasRequest["components"][number]
 
 const MatchType = { EXACT: 0, DEFAULT: 1, SPECIFIED: 2 } as const
 
+const KEY_ORDER: Readonly<Record<QuotaKey, number>> = {
+  connection_creation_rate: 0,
+  consumer_byte_rate: 1,
+  controller_mutation_rate: 2,
+  request_percentage: 3,
+  producer_byte_rate: 4
+}
+
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const handler: Handler<DescribeClientQuotasRequest, DescribeClientQuotasResponse> = {
@@ -34,7 +43,7 @@ export const make = Effect.gen(function* () {
         if (wrong !== undefined) return { throttleTimeMs: 0, ...wrong, entries: null }
         const found = [...HashMap.entries(store.image().clientQuotas)]
           .filter(([, quota]) => matches(quota, components, strict))
-          .sort(([a], [b]) => (a < b ? -1 : 1))
+          .sort(([a, first], [b, second]) => first.entity.length - second.entity.length || (a < b ? -1 : 1))
         // Kafka's message of a success is "", and null that of a failure to say anything.
         return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: "", entries: found.map(entryOf) }
       })
@@ -78,5 +87,7 @@ const matches = ({ entity }: ClientQuota, components: ReadonlyArray<Component>, 
 
 const entryOf = ([, { entity, values }]: readonly [string, ClientQuota]) => ({
   entity: entity.map(([entityType, entityName]) => ({ entityType, entityName })),
-  values: [...values].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, value]) => ({ key, value }))
+  values: [...values]
+    .sort(([a], [b]) => KEY_ORDER[a as QuotaKey] - KEY_ORDER[b as QuotaKey])
+    .map(([key, value]) => ({ key, value }))
 })

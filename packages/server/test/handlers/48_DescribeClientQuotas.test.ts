@@ -42,10 +42,10 @@ describe("DescribeClientQuotas", () => {
         expect(yield* found(false)).toHaveLength(8)
         expect(yield* found(true)).toEqual([])
         expect(yield* found(false, ["user", 2])).toEqual([
-          "client-id=c user=u",
-          "client-id=<default> user=u",
           "user=u",
-          "user=<default>"
+          "user=<default>",
+          "client-id=c user=u",
+          "client-id=<default> user=u"
         ])
         expect(yield* found(true, ["user", 2])).toEqual(["user=u", "user=<default>"])
         expect(yield* found(true, ["user", 0, "u"])).toEqual(["user=u"])
@@ -61,6 +61,19 @@ describe("DescribeClientQuotas", () => {
       })
     )
   )
+
+  it.effect("lists values in Kafka's order", () => {
+    const keys = ["consumer_byte_rate", "request_percentage", "producer_byte_rate"]
+    const changes = keys.toSorted().map((key) => ({ key, value: 10 }))
+    return onCluster(
+      { commands: [registration(1), { _tag: "AlterClientQuotas", entity: [["user", "u"]], changes }] },
+      () =>
+        Effect.gen(function* () {
+          const { entries } = yield* ask(yield* make, 1, { components: [], strict: false })
+          expect(entries![0]!.values.map(({ key }) => key)).toEqual(keys)
+        })
+    )
+  })
 
   it.effect("refuses filters that make no sense", () =>
     onCluster({ commands: BASE }, () =>

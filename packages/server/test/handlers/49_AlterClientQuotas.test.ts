@@ -56,18 +56,18 @@ describe("AlterClientQuotas", () => {
           const shown = yield* ask(show, version, { components: [], strict: false })
           expect(shown.entries).toEqual([
             {
+              entity: [{ entityType: "ip", entityName: "10.0.0.1" }],
+              values: [{ key: "connection_creation_rate", value: 7 }]
+            },
+            {
               entity: [
                 { entityType: "client-id", entityName: null },
                 { entityType: "user", entityName: "u" }
               ],
               values: [
-                { key: RATE, value: 1000 },
-                { key: "request_percentage", value: 12.5 }
+                { key: "request_percentage", value: 12.5 },
+                { key: RATE, value: 1000 }
               ]
-            },
-            {
-              entity: [{ entityType: "ip", entityName: "10.0.0.1" }],
-              values: [{ key: "connection_creation_rate", value: 7 }]
             }
           ])
           expect(quotaOf(store.image(), { user: "u", clientId: "c", ip: "" }, RATE)?.value).toBe(1000)
