@@ -19,7 +19,7 @@ const IN_TIME = { timeout: 10_000, interval: 5 }
 let node: OpenNode
 let peer: Peer
 beforeAll(async () => {
-  node = await openNode()
+  node = await openNode({ "transaction.abort.timed.out.transaction.cleanup.interval.ms": "10" })
   peer = await Peer.connect(node.port)
 })
 afterAll(async () => {

@@ -23,6 +23,8 @@ const PAUSE_MS = 20
 const LIFE_MS_MAX = 6_000
 /** For the abort's record and its markers, and for asking, on a machine that others use as well. */
 const ENDING_MS_MAX = 5_000
+/** The default of `transaction.abort.timed.out.transaction.cleanup.interval.ms`. */
+const CLEANUP_INTERVAL_MS = 10_000
 const PARTITIONS = Array.from({ length: ACCOUNTS_PARTITIONS }, (_, partition) => partition)
 
 export interface BankOptions {
@@ -94,7 +96,7 @@ export class Bank {
 
   /** For a cluster that is whole: readers get past it by its timeout, or now where that is over. Gives the time since it was left. */
   async getsPast({ atMs, ends }: Desertion): Promise<number> {
-    const deadlineMs = Math.max(atMs + TRANSACTION_MS_MAX, performance.now()) + ENDING_MS_MAX
+    const deadlineMs = Math.max(atMs + TRANSACTION_MS_MAX + CLEANUP_INTERVAL_MS, performance.now()) + ENDING_MS_MAX
     for (const [partition, end] of ends.entries()) {
       while ((await this.#withClient((client) => readableEnd(client, ACCOUNTS_TOPIC, partition))) < end) {
         if (performance.now() > deadlineMs) {

@@ -39,6 +39,7 @@ export const brokerOf = (options: Options, nodes: number): ReadonlyMap<string, s
     "offsets.topic.num.partitions": 2,
     "offsets.topic.replication.factor": Math.min(3, nodes),
     "transaction.state.log.num.partitions": 2,
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms": 1,
     "transaction.state.log.replication.factor": Math.min(3, nodes),
     "transaction.state.log.min.isr": Math.min(2, nodes),
     "group.consumer.min.heartbeat.interval.ms": HEARTBEAT_MS,

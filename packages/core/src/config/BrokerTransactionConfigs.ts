@@ -27,7 +27,13 @@ export const TRANSACTION_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     min: 1
   }),
   define("transaction.state.log.segment.bytes", "int", 100 * MIB, "segment.bytes of __transaction_state.", { min: 1 }),
-  define("transaction.abort.timed.out.transaction.cleanup.interval.ms", "int", 10_000, KEPT, { min: 1 }),
+  define(
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+    "int",
+    10_000,
+    "How often transactions that have exceeded their timeout are aborted.",
+    { min: 1 }
+  ),
   define("transactional.id.expiration.ms", "int", 604_800_000, "How long an unused transactional id is remembered.", {
     min: 1
   }),

@@ -50,6 +50,8 @@ export interface TransactionConfig {
   readonly timeoutMsMax: () => number
   /** How long an unused id is remembered. */
   readonly expirationMs: () => number
+  /** Overdue transactions are aborted at multiples of this interval. Until then they can still commit, as in Kafka. */
+  readonly cleanupIntervalMs: () => number
 }
 
 type TransactionTurn = Turn<TransactionRecord, TransactionResult>
@@ -291,7 +293,9 @@ export class TransactionMachine
     if (committed?.state !== TransactionState.Ongoing || committed.timeoutMs === NO_TIMEOUT) return
     // It may have begun by another node's clock, which is ahead of this one's.
     const startedAt = Math.min(committed.startedAt, now)
-    entry.timer = this.#timers.add(Math.max(earliest, startedAt + committed.timeoutMs), entry)
+    const intervalMs = this.#config.cleanupIntervalMs()
+    const cleanupAt = Math.ceil((startedAt + committed.timeoutMs) / intervalMs) * intervalMs
+    entry.timer = this.#timers.add(Math.max(earliest, cleanupAt), entry)
   }
 
   #entry(transactionalId: string): Entry {

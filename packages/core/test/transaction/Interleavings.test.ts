@@ -70,7 +70,7 @@ class World {
   }
 
   #make(): TransactionMachine {
-    const config = { timeoutMsMax: () => TIMEOUT_MS, expirationMs: () => EXPIRATION_MS }
+    const config = { timeoutMsMax: () => TIMEOUT_MS, expirationMs: () => EXPIRATION_MS, cleanupIntervalMs: () => 1 }
     return new TransactionMachine(config, () => this.#nextProducerId++)
   }
 

@@ -202,9 +202,21 @@ describe("AddPartitionsToTxn", () => {
   })
 })
 
+test("an overdue transaction can commit until the next clean-up", () => {
+  const config = { timeoutMsMax: () => 60_000, expirationMs: () => 1e9, cleanupIntervalMs: () => 10_000 }
+  const machine = new TransactionMachine(config, takeProducerId)
+  machine.load({ transactionalId: "t", value: { ...open(2), startedAt: 12_000, timeoutMs: 100 } })
+  machine.loaded(12_000)
+  expect(machine.tick(19_999).records).toEqual([])
+  expect(machine.tick(20_000).records).toMatchObject([{ value: { state: TransactionState.PrepareAbort } }])
+})
+
 describe("a coordinator that takes over", () => {
   test("waits no longer than the timeout for a transaction that began by a clock ahead of its own", () => {
-    const machine = new TransactionMachine({ timeoutMsMax: () => 60_000, expirationMs: () => 1e9 }, takeProducerId)
+    const machine = new TransactionMachine(
+      { timeoutMsMax: () => 60_000, expirationMs: () => 1e9, cleanupIntervalMs: () => 1 },
+      takeProducerId
+    )
     const value = { ...open(2), startedAt: 5_000_000 }
     machine.load({ transactionalId: "t", value })
     machine.loaded(10_000)

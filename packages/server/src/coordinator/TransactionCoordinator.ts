@@ -122,7 +122,9 @@ const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, D
   const producerIds = yield* ProducerIds
   const config = {
     timeoutMsMax: () => metadata.brokerConfig().integer("transaction.max.timeout.ms"),
-    expirationMs: () => metadata.brokerConfig().integer("transactional.id.expiration.ms")
+    expirationMs: () => metadata.brokerConfig().integer("transactional.id.expiration.ms"),
+    cleanupIntervalMs: () =>
+      metadata.brokerConfig().integer("transaction.abort.timed.out.transaction.cleanup.interval.ms")
   }
   const runtime: Runtime = yield* makeCoordinatorRuntime(TRANSACTIONS_TOPIC, {
     makeMachine: () => new TransactionMachine(config, producerIds.takeNow),
