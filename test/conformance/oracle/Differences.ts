@@ -69,6 +69,11 @@ export const notAsked: ReadonlyArray<NotAsked> = [
       "Kafka fences the producer itself, though with transaction.version 2 it gives it the next epoch; ours always does."
   },
   {
+    what: "a transactional batch that reuses a sequence number of a transaction that has ended",
+    reason:
+      "Kafka acknowledges it as a duplicate, which loses its records; chronik-effect returns UNKNOWN_PRODUCER_ID, so that the client aborts and bumps its epoch."
+  },
+  {
     what: "a tie in the choice of a group's protocol, and who leads when the leader of three or more leaves",
     reason: "Kafka takes whom its hash map happens to hold first; ours takes the first in the order of joining."
   }

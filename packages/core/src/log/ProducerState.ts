@@ -6,6 +6,9 @@
  * duplicate; the next batch must start one after the last sequence (2^31-1 is followed by 0); an epoch below the current
  * one is fenced; a new epoch starts at sequence 0; a producer id without state may start anywhere.
  *
+ * Unlike in Kafka, a transactional batch can only duplicate a batch of the open transaction. librdkafka reuses the sequence of a batch
+ * that timed out in an aborted transaction; acknowledging the new batch as a duplicate would lose its records.
+ *
  * The state follows the log and nothing else: `appended` for each batch, `truncateTo` when the log is cut. A batch that is
  * told of twice counts once, so a state may be brought up to date from an offset that it already knows of. Batches keep
  * their own epoch, and so do markers (`ProducerMarks`), so that a cut across a change of epoch is undone exactly; where more was
@@ -55,6 +58,9 @@ export const TOO_MANY_PRODUCERS =
   "This node remembers as many idempotent producers as its memory allows, so it takes no new ones. Use producers for longer " +
   "instead of making new ones, lower producer.id.expiration.ms, or give the node more memory."
 
+export const SEQUENCE_OF_ENDED_TRANSACTION =
+  "The batch reuses a sequence number of a transaction that has ended. Abort the transaction and send its records again."
+
 /** Producers that all partitions of a node remember together, each counted once a partition. */
 export class ProducerBudget {
   used = 0
@@ -81,6 +87,8 @@ export interface ProducerCheck {
 const ACCEPTED: ProducerCheck = { errorCode: ErrorCode.NONE, duplicate: undefined }
 const FENCED: ProducerCheck = { errorCode: ErrorCode.INVALID_PRODUCER_EPOCH, duplicate: undefined }
 const OUT_OF_ORDER: ProducerCheck = { errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, duplicate: undefined }
+/** librdkafka and the Java client abort and bump their epoch on this code. OUT_OF_ORDER_SEQUENCE_NUMBER is fatal in librdkafka. */
+const SEQUENCE_REUSED: ProducerCheck = { errorCode: ErrorCode.UNKNOWN_PRODUCER_ID, duplicate: undefined }
 const TOO_MANY: ProducerCheck = { errorCode: ErrorCode.POLICY_VIOLATION, duplicate: undefined }
 
 const NO_TABLES: ReadonlyArray<ProducerTable> = []
@@ -145,10 +153,19 @@ export class ProducerState {
     if (producerId < 0) return ACCEPTED
     const count = readInt32(bytes, pos + LAST_OFFSET_DELTA) + 1
     const epoch = readInt16(bytes, pos + PRODUCER_EPOCH)
-    return this.checkSequence(producerId, epoch, readInt32(bytes, pos + BASE_SEQUENCE), count, nowMillis)
+    const first = readInt32(bytes, pos + BASE_SEQUENCE)
+    const isTransactional = (bytes[pos + FLAGS]! & TRANSACTIONAL_FLAG) !== 0
+    return this.checkSequence(producerId, epoch, first, count, nowMillis, isTransactional)
   }
 
-  checkSequence(producerId: number, epoch: number, first: number, count: number, nowMillis: number): ProducerCheck {
+  checkSequence(
+    producerId: number,
+    epoch: number,
+    first: number,
+    count: number,
+    nowMillis: number,
+    isTransactional = false
+  ): ProducerCheck {
     const table = this.#tableOf(producerId)
     const row = table?.find(producerId) ?? NO_ROW
     if (table === undefined || row === NO_ROW) return this.#budget.used < this.#budget.max ? ACCEPTED : TOO_MANY
@@ -159,8 +176,10 @@ export class ProducerState {
     const newest = table.newest(row)
     for (let batch = newest; batch !== NO_ROW; batch = table.before(batch)) {
       if (table.batchEpoch(batch) !== epoch) break
-      if (table.firstSequence(batch) !== first || table.lastOffsetDelta(batch) !== count - 1) continue
+      if (table.firstSequence(batch) !== first) continue
       const baseOffset = table.baseOffset(batch)
+      if (isTransactional && !this.transactions.isInOpen(producerId, baseOffset)) return SEQUENCE_REUSED
+      if (table.lastOffsetDelta(batch) !== count - 1) continue
       return { errorCode: ErrorCode.NONE, duplicate: { baseOffset, endOffset: baseOffset + count } }
     }
     // Its last batches were cut and those before them deleted: as with one that is not known, any sequence may be the next.

@@ -67,6 +67,12 @@ export class TransactionTable {
     return this.#open.get(producerId) ?? NONE
   }
 
+  /** Whether the producer's batch at `offset` belongs to its open transaction. */
+  isInOpen(producerId: number, offset: number): boolean {
+    const firstOffset = this.firstOffsetOf(producerId)
+    return firstOffset !== NONE && firstOffset <= offset
+  }
+
   /** Epoch of the coordinator that ended the producer's last transaction; -1: unknown. An older one must not end another. */
   coordinatorEpochOf(producerId: number): number {
     return this.marks.coordinatorEpochOf(producerId)

@@ -38,6 +38,28 @@ describe("ProducerState", () => {
     expect(state.size).toBe(0)
   })
 
+  it("acknowledges a transactional duplicate only within the open transaction", () => {
+    const transactional = (baseSequence: number, count = 1) =>
+      buildBatch(
+        Array.from({ length: count }, () => ({ timestamp: 1 })),
+        { producerId: PRODUCER, producerEpoch: 0, baseSequence, transactional: true }
+      )
+    const state = new ProducerState()
+    state.appended(transactional(0), 0, 0, 0)
+    expect(state.check(transactional(0), 0, 0).duplicate).toEqual({ baseOffset: 0, endOffset: 1 })
+    const abort = { producerId: PRODUCER, producerEpoch: 0, committed: false, coordinatorEpoch: 0, timestamp: 1 }
+    state.appended(buildMarkerBatch(abort), 0, 1, 0)
+    state.appended(transactional(1), 0, 2, 0)
+    const decoded = new ProducerState()
+    decoded.decode(state.encode())
+    for (const one of [state, decoded]) {
+      const rejected = { errorCode: ErrorCode.UNKNOWN_PRODUCER_ID, duplicate: undefined }
+      expect(one.check(transactional(0), 0, 0)).toEqual(rejected)
+      expect(one.check(transactional(0, 3), 0, 0)).toEqual(rejected)
+      expect(one.check(transactional(1), 0, 0).duplicate).toEqual({ baseOffset: 2, endOffset: 3 })
+    }
+  })
+
   it("answers each of the last five batches with its original offsets and refuses older ones", () => {
     const state = appendedTo(
       new ProducerState(),

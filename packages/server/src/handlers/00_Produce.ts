@@ -18,7 +18,7 @@
  * as it is done, and tells for how long the connection is not read (KIP-219); before version 6 clients do not heed that.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
-import { TOO_MANY_PRODUCERS } from "@chronik-effect/core/log/ProducerState.ts"
+import { SEQUENCE_OF_ENDED_TRANSACTION, TOO_MANY_PRODUCERS } from "@chronik-effect/core/log/ProducerState.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
@@ -213,16 +213,16 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
       for (const { index, records } of partitionData) {
         if (records === null || !seemsTransactional(records)) continue
         if (this.#mayNot(name, topicId) !== ErrorCode.NONE) continue
-        const partition = this.#find(name, topicId, index)
         const id = producerId(records, 0)
         const epoch = producerEpoch(records, 0)
-        if (typeof partition === "number" || partition.transactions.hasBegun(id, epoch)) continue
         producer ??= { producerId: id, producerEpoch: epoch }
-        // A request has one producer. What another one sent with it is refused as not enrolled.
-        if (producer.producerId === id) begins.push(partition)
+        // The coordinator verifies one id and epoch. Its marker would not end a transaction that began with another.
+        if (producer.producerId !== id || producer.producerEpoch !== epoch) return this.#rejectMixedProducers()
+        const partition = this.#find(name, topicId, index)
+        if (typeof partition !== "number" && !partition.transactions.hasBegun(id, epoch)) begins.push(partition)
       }
     }
-    if (producer === undefined) return
+    if (producer === undefined || begins.length === 0) return
     this.#suspend()
     const { apiVersion } = this.#request
     const { enrolment, runFork } = this.#services
@@ -233,6 +233,15 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     })
     // Not before all partitions of the request stand in line.
     runFork(Effect.andThen(Effect.yieldNow, told))
+  }
+
+  /** Rejects every batch of the request, as Kafka does. An authorization error takes precedence. */
+  #rejectMixedProducers(): void {
+    const unauthorized = this.#refusal
+    this.#refusal = (topic) => {
+      const errorCode = unauthorized?.(topic) ?? ErrorCode.NONE
+      return errorCode === ErrorCode.NONE ? ErrorCode.INVALID_PRODUCER_ID_MAPPING : errorCode
+    }
   }
 
   /** Every batch is appended or refused; what remains is to wait for the disk. */
@@ -256,6 +265,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     } else {
       this.#refuse(answer, errorCode)
       if (errorCode === ErrorCode.POLICY_VIOLATION) answer.errorMessage = TOO_MANY_PRODUCERS
+      if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID) answer.errorMessage = SEQUENCE_OF_ENDED_TRANSACTION
     }
     this.#outstanding--
     if (this.#acks === 0) return this.#recordUnanswered()

@@ -100,6 +100,20 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
     "a marker of a former coordinator ends nothing"
   ),
   planted(
+    "a batch of an ended transaction can be duplicated",
+    "core/src/log/ProducerState.ts",
+    "      if (isTransactional && !this.transactions.isInOpen(producerId, baseOffset)) return SEQUENCE_REUSED\n",
+    "",
+    "a batch is not acknowledged as a duplicate of one from an ended transaction"
+  ),
+  planted(
+    "only the first epoch of a request is verified",
+    "server/src/handlers/00_Produce.ts",
+    "producer.producerId !== id || producer.producerEpoch !== epoch",
+    "producer.producerId !== id",
+    "a request with two producer epochs is rejected"
+  ),
+  planted(
     "offsets of an aborted transaction count",
     "core/src/group/offsets/OffsetTable.ts",
     "if (!committed || order < unstable.countsFrom) continue",

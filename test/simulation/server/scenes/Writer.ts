@@ -62,6 +62,12 @@ export class Writer {
     this.#sequences.clear()
   }
 
+  /** Reuses the sequence of the last record, as librdkafka does after an abort if that record's request timed out. */
+  rewind(topic: string, partition = 0): void {
+    const key = `${topic}/${partition}`
+    this.#sequences.set(key, this.#sequences.get(key)! - 1)
+  }
+
   /** Only producers of the first generation say so. */
   readonly join = (kafka: KafkaClient, topic: string, partition = 0) =>
     this.#atCoordinator(kafka, (connection) =>

@@ -1,6 +1,8 @@
 /** Transactions, where coordinators die, markers are late and others write under the same name. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_WriteTxnMarkers.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import { alterConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
@@ -217,6 +219,65 @@ const deposed = (scene: Scene): void => {
   reads(scene, "one two")
 }
 
+const reusedSequence = (scene: Scene): void => {
+  makeTopic(scene, 1)
+  const writer = new Writer("a", 1)
+  scene.ask("an aborted transaction", (kafka) =>
+    Effect.gen(function* () {
+      yield* writer.initialize(kafka, 60_000)
+      yield* writer.send(kafka, TOPIC, record("aborted"))
+      yield* writer.end(kafka, false)
+    })
+  )
+  writer.rewind(TOPIC)
+  const isRejected = (when: string): void => {
+    const code = codeOf(scene, "a reused sequence", (kafka) => writer.send(kafka, TOPIC, record("lost")))
+    scene.must(`a reused sequence is rejected ${when}, got code ${code}`, code === ErrorCode.UNKNOWN_PRODUCER_ID)
+  }
+  isRejected("by the first leader")
+  const first = scene.leaderOf(TOPIC)
+  scene.cluster.node(first).crash("killed")
+  scene.leaderOf(TOPIC, 0, first)
+  isRejected("after a fail-over")
+  for (const node of scene.othersThan(first)) scene.cluster.node(node).crash("killed")
+  for (const { node } of scene.cluster.nodes) scene.cluster.node(node).start()
+  scene.until("the cluster serves again", () => scene.cluster.serves)
+  isRejected("after a restart")
+  scene.ask("a transaction in the next epoch, with a retry", (kafka) =>
+    Effect.gen(function* () {
+      yield* writer.end(kafka, false)
+      yield* writer.initialize(kafka)
+      yield* writer.send(kafka, TOPIC, record("committed"))
+      writer.rewind(TOPIC)
+      yield* writer.write(kafka, TOPIC, record("committed"))
+      yield* writer.end(kafka, true)
+    })
+  )
+  writer.rewind(TOPIC)
+  const late = codeOf(scene, "a late retry", (kafka) => writer.send(kafka, TOPIC, record("committed")))
+  scene.must(`a late retry is rejected, got code ${late}`, late === ErrorCode.UNKNOWN_PRODUCER_ID)
+  reads(scene, "committed")
+}
+
+const mixedEpochs = (scene: Scene): void => {
+  makeTopic(scene, 2)
+  const writer = new Writer("a", 2)
+  scene.ask("a producer", (kafka) => writer.initialize(kafka))
+  const { transactionalId, producerId, producerEpoch } = writer
+  const partitionData = [0, 1].map((index) => {
+    const options = { producerId, producerEpoch: producerEpoch + 5 * index, baseSequence: 0, transactional: true }
+    return { index, records: buildBatch([record("mixed")], options) }
+  })
+  const request = { transactionalId, acks: -1, timeoutMs: 5_000, topicData: [{ name: TOPIC, partitionData }] }
+  const { responses } = scene.ask("two epochs in one request", (kafka) =>
+    kafka.atLeader(TOPIC, 0, (connection) => connection.requestIn(ProduceApi, 12, request))
+  )
+  for (const { index, errorCode } of responses[0]!.partitionResponses) {
+    scene.must(`batch ${index} is rejected, got code ${errorCode}`, errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING)
+    scene.must(`partition ${index} stays empty`, scene.partition(1, TOPIC, index)!.logEndOffset === 0)
+  }
+}
+
 const offsets = (scene: Scene): void => {
   makeTopic(scene, 1)
   for (const generation of [1, 2] as const) {
@@ -315,6 +376,12 @@ export const TRANSACTION_SCENES: ReadonlyArray<Play> = [
   { name: "a committed transaction stays so when its time is over", nodes: 3, play: decided },
   { name: "a coordinator that begins anew ends each transaction once", nodes: 3, play: begunTwice },
   { name: "a marker of a former coordinator ends nothing", nodes: 3, play: deposed },
+  {
+    name: "a batch is not acknowledged as a duplicate of one from an ended transaction",
+    nodes: 3,
+    play: reusedSequence
+  },
+  { name: "a request with two producer epochs is rejected", nodes: 1, play: mixedEpochs },
   { name: "offsets count when their transaction is committed, and never when it is aborted", nodes: 3, play: offsets },
   { name: "aborted records stay hidden where a log is compacted", nodes: 1, play: compacted },
   { name: "offsets outlive the compaction of aborted ones", nodes: 1, play: compactedOffsets }
