@@ -3,8 +3,10 @@
  * will be, and pumped until nobody has anything more to say. A crash drops the object; what it kept on the disk is all that
  * the next one finds.
  */
+
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { ControllerOptions } from "../../../packages/core/src/controller/ControllerOptions.ts"
+import { KNOWN_COMMANDS } from "../../../packages/core/src/metadata/KnownCommands.ts"
 import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
 import { ControlDesk, type DeskPorts, type LogOrder } from "../../../packages/core/src/node/ControlDesk.ts"
 import type { NodeHost } from "../../../packages/core/src/node/NodeHost.ts"
@@ -95,7 +97,7 @@ export class Process {
       changeLog: (order, answer) => this.#changeLog(order, answer),
       replicas: this.replicas.hosting,
       acquaint: () => {},
-      registration: { endpoints: [], rack: null }
+      registration: { endpoints: [KNOWN_COMMANDS], rack: null }
     }
   }
 

@@ -41,6 +41,7 @@ import { Liveness } from "./Liveness.ts"
 import type { ControllerReady, HeartbeatAnswer, NodeHeartbeat, OperatorAnswer, PromiseAnswer } from "./Messages.ts"
 import type { Intent, Tracked } from "./PartitionTable.ts"
 import { Reassignment } from "./Reassignment.ts"
+import { cancelledTarget } from "./ReassignmentPlan.ts"
 import { Reports } from "./Reports.ts"
 import { Revisit } from "./Revisit.ts"
 import { Widening } from "./Widening.ts"
@@ -262,14 +263,14 @@ export class Controller {
     return this.#intend(tracked, { _tag: "Reassign", target })
   }
 
-  /** Stops where it is: replicas that are counted stay, as many as were wanted. */
+  /** Moves the partition back to the replicas that it had before the reassignment (KIP-455). */
   cancelReassignment(nowMs: number, topicId: string, partition: number): OperatorAnswer {
     const tracked = this.#operated(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
     if (tracked.image.target.length === 0 && tracked.intent === undefined) {
       return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "No reassignment of this partition is under way.")
     }
-    return this.#intend(tracked, { _tag: "Cancel" })
+    return this.#intend(tracked, { _tag: "Reassign", target: cancelledTarget(tracked.image) })
   }
 
   /** What an operator wants of this partition's replicas is not in the metadata yet, and would be lost with this controller. */

@@ -7,6 +7,7 @@
  */
 import { assert } from "../base/Assert.ts"
 import type { PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
+import { isSettled } from "../metadata/Move.ts"
 import type { ReplicaId } from "../replication/Frame.ts"
 import type { Election } from "./Elections.ts"
 
@@ -17,7 +18,7 @@ export interface HandOver {
 }
 
 /** What an operator wants of a partition's replicas, until the image says it. */
-export type Intent = { readonly _tag: "Reassign"; readonly target: ReadonlyArray<number> } | { readonly _tag: "Cancel" }
+export type Intent = { readonly _tag: "Reassign"; readonly target: ReadonlyArray<number> }
 
 export interface Tracked {
   readonly topicId: string
@@ -123,7 +124,7 @@ export class PartitionTable {
     }
     // A learner that comes is a version, and changes no quorum.
     const isNext = tracked.settledVersion === before.configVersion && image.configVersion === before.configVersion + 1
-    if (isNext && countsAlike(before, image)) {
+    if (isSettled(image) || (isNext && countsAlike(before, image))) {
       tracked.settledVersion = image.configVersion
     }
     if (epochMoved) {
@@ -172,8 +173,7 @@ const track = (topicId: string, image: PartitionImage): Tracked => ({
   image,
   deleted: false,
   confirmed: false,
-  // A reassignment ends only when its last set is confirmed.
-  settledVersion: image.target.length === 0 ? image.configVersion : 0,
+  settledVersion: isSettled(image) ? image.configVersion : 0,
   caughtUp: undefined,
   inSync: undefined,
   serves: false,

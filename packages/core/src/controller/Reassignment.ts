@@ -5,16 +5,19 @@
  * |---|---|
  * | 17 counted replicas change only under a confirmation of the current (epoch, config version) | `#propose` |
  * | 18 a learner is counted on the disk that had caught up | `#propose`, `countedDirectory` |
+ * | 36 a majority of the new set holds every committed record before the set changes | `#next` |
  *
  * At most `reassignmentsMax` partitions have a learner at once; the others wait in the order in which they came. It moves no
  * leadership: `mustMoveLeader` tells the balance that one has to go.
  */
 import { assert } from "../base/Assert.ts"
 import type { PartitionOp } from "../metadata/Command.ts"
+import { nodesWithout } from "../metadata/KnownCommands.ts"
+import { NO_NODE, pendingOf } from "../metadata/Move.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { ReplicaId } from "../replication/Frame.ts"
 import type { Intent, Tracked } from "./PartitionTable.ts"
-import { cancelledTarget, nextStep, type Step } from "./ReassignmentPlan.ts"
+import { nextSetKeepsUp, nextStep, nodeToAnnounce, type Step } from "./ReassignmentPlan.ts"
 import { Revisit } from "./Revisit.ts"
 import type { Work } from "./Work.ts"
 
@@ -23,6 +26,8 @@ export class Reassignment {
   /** Partitions with a learner whose node is up. */
   readonly #learning = new Set<Tracked>()
   readonly #waiting = new Set<Tracked>()
+  /** Removals that wait until every node runs a release with joint quorums. */
+  readonly #awaitingUpgrade = new Set<Tracked>()
   readonly #retry: Revisit<Tracked>
   readonly #isGivenUp: (replica: ReplicaId) => boolean
 
@@ -35,12 +40,14 @@ export class Reassignment {
   clear(): void {
     this.#learning.clear()
     this.#waiting.clear()
+    this.#awaitingUpgrade.clear()
     this.#retry.clear()
   }
 
   forget(tracked: Tracked): void {
     this.#retry.delete(tracked)
     this.#waiting.delete(tracked)
+    this.#awaitingUpgrade.delete(tracked)
     this.#learning.delete(tracked)
   }
 
@@ -55,8 +62,37 @@ export class Reassignment {
     if (tracked.intent !== undefined && this.#follow(tracked, tracked.intent)) return
     if (!healthy) return
     const step = nextStep(tracked.image, this.#work.image.brokers, this.#isGivenUp)
-    const op = this.#propose(tracked, step)
+    const op = this.#next(tracked, step)
     if (op !== undefined) this.#change(tracked, op)
+  }
+
+  /**
+   * Rule 36. A change is announced in a config version of its own, and made when the leader has confirmed that version. The
+   * announcement is withdrawn if the plan changes or the new set falls behind, so that the current set can commit again.
+   */
+  #next(tracked: Tracked, step: Step): Partial<PartitionOp> | undefined {
+    const { image } = tracked
+    const node = nodeToAnnounce(image, step)
+    const pending = pendingOf(image)
+    const keepsUp = node !== undefined && nextSetKeepsUp(image, node)
+    if (pending !== NO_NODE) return pending === node && keepsUp ? this.#propose(tracked, step) : { pending: NO_NODE }
+    if (node === undefined) return this.#propose(tracked, step)
+    if (!this.#isUpgraded()) return this.#duringUpgrade(tracked, step)
+    if (!keepsUp) return undefined
+    if (step._tag === "Remove") return { pending: node, target: step.target }
+    return tracked.caughtUp?.node === node ? { pending: node } : undefined
+  }
+
+  #isUpgraded(): boolean {
+    return nodesWithout(this.#work.image, { _tag: "JointQuorum" }).length === 0
+  }
+
+  /** Without joint quorums only those steps are taken that delete no copy of a record. */
+  #duringUpgrade(tracked: Tracked, step: Step): Partial<PartitionOp> | undefined {
+    const dropped = countedReplicas(tracked.image).find(({ node }) => step._tag === "Remove" && step.node === node)
+    if (dropped === undefined || this.#isGivenUp(dropped)) return this.#propose(tracked, step)
+    this.#awaitingUpgrade.add(tracked)
+    return undefined
   }
 
   /** A learner on a node that is away, or without a leader, holds no place: others go on meanwhile. */
@@ -69,6 +105,10 @@ export class Reassignment {
 
   /** Places that are free go to those who wait. One that cannot take its place leaves it free for the next turn. */
   endTurn(): void {
+    if (this.#awaitingUpgrade.size > 0 && this.#isUpgraded()) {
+      for (const tracked of this.#awaitingUpgrade) this.#work.dirty.add(tracked)
+      this.#awaitingUpgrade.clear()
+    }
     let room = this.#work.options.reassignmentsMax - this.#learning.size
     for (const tracked of this.#waiting) {
       if (room-- <= 0) return
@@ -81,10 +121,10 @@ export class Reassignment {
   #follow(tracked: Tracked, intent: Intent): boolean {
     const { image } = tracked
     const counted = countedReplicas(image).map(({ node }) => node)
-    const wanted = intent._tag === "Reassign" ? intent.target : cancelledTarget(image)
+    const wanted = intent.target
     tracked.intent = undefined
     const same = wanted.length === image.target.length && wanted.every((node, i) => node === image.target[i])
-    if (same || (intent._tag === "Cancel" && image.target.length === 0)) return false
+    if (same) return false
     const adding = image.adding.filter((node) => wanted.includes(node))
     this.#change(tracked, {
       replicas: image.replicas.filter((node) => counted.includes(node) || adding.includes(node)),

@@ -6,6 +6,7 @@
  * (rule 18). `target` of the image remembers where this leads, so a new controller goes on where the last one stopped.
  */
 import type { BrokerImage, PartitionImage } from "../metadata/MetadataImage.ts"
+import { originalOf } from "../metadata/Move.ts"
 import { countedReplicas, isLive, majorityOf } from "../metadata/Replicas.ts"
 import type { ReplicaId } from "../replication/Frame.ts"
 
@@ -90,9 +91,30 @@ const lostReplica = (
   })
 }
 
-/** Where a cancelled reassignment ends: what is counted stays, but for the one too many that an exchange has on its way. */
+/**
+ * The node whose change `step` must announce first, so that the leader commits by a joint quorum (rule 36). A majority of an even
+ * set is a majority of every set that differs by one replica, so only a change of an odd set needs that.
+ */
+export const nodeToAnnounce = (partition: PartitionImage, step: Step): number | undefined => {
+  if (countedReplicas(partition).length % 2 === 0) return undefined
+  return step._tag === "Count" ? step.learner.node : step._tag === "Remove" ? step.node : undefined
+}
+
+/** Whether a majority of the set after the change of `node` keeps up. If not, a joint quorum would block writes. */
+export const nextSetKeepsUp = (partition: PartitionImage, node: number): boolean => {
+  const { adding, isr, leader, replicas } = partition
+  const next = replicas.filter((one) => adding.includes(one) === (one === node))
+  return next.filter((one) => one === node || one === leader || isr.includes(one)).length >= majorityOf(next.length)
+}
+
+/**
+ * Where a cancelled reassignment ends: at the original replicas. If an earlier release did not record them, the counted replicas
+ * stay, except for the additional one of an exchange.
+ */
 export const cancelledTarget = (partition: PartitionImage): ReadonlyArray<number> => {
+  if (originalOf(partition).length > 0) return originalOf(partition)
   const counted = countedReplicas(partition).map(({ node }) => node)
+  if (partition.target.length === 0) return counted
   // With more than one too many it was on its way to fewer replicas, which is what is cancelled.
   if (counted.length !== partition.target.length + 1) return counted
   const surplus = counted.filter((node) => !partition.target.includes(node))

@@ -50,6 +50,8 @@ export interface PartitionOp {
   readonly target?: ReadonlyArray<number> | null
   /** Directory of the learner that this op counts, as it was when the learner had caught up. */
   readonly countedDirectory?: string | null
+  /** Sets `Move.pending`. Only if every node knows `JointQuorum` (`KnownCommands`). */
+  readonly pending?: number
 }
 
 /** Kafka's numbers of IncrementalAlterConfigs. */

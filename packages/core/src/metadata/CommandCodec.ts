@@ -65,8 +65,8 @@ const TAG = {
 
 /** Versions that are read, by tag; 1 alone where nothing is said. */
 const READ: Readonly<Record<number, readonly [first: number, last: number]>> = {
-  // Version 1 of PartitionOps named no directory, and none can be made up for it.
-  [TAG.PartitionOps]: [2, 2],
+  // Version 1 of PartitionOps named no directory, and none can be made up for it. Version 3 has `pending`.
+  [TAG.PartitionOps]: [2, 3],
   // Version 2 is about groups or client metrics, which a reader of version 1 would take for topics.
   [TAG.AlterConfigs]: [1, 2]
 }
@@ -75,8 +75,11 @@ const readVersions = (tag: number): readonly [first: number, last: number] => RE
 export const encodeCommand = (command: Command): Uint8Array =>
   pack([TAG[command._tag], writtenVersion(command), command.commandId ?? null, ...fieldsOf(command)])
 
-const writtenVersion = (command: Command): number =>
-  command._tag === "AlterConfigs" ? configsVersion(command) : readVersions(TAG[command._tag])[1]
+const writtenVersion = (command: Command): number => {
+  if (command._tag === "AlterConfigs") return configsVersion(command)
+  if (command._tag === "PartitionOps") return command.ops.some((op) => op.pending !== undefined) ? 3 : 2
+  return readVersions(TAG[command._tag])[1]
+}
 
 const configsVersion = ({ resourceType }: AlterConfigs): number =>
   resourceType === ConfigResource.TOPIC || resourceType === ConfigResource.BROKER ? 1 : 2
@@ -155,7 +158,8 @@ const packOp = (op: PartitionOp): ReadonlyArray<unknown> => [
   op.adding,
   op.removing,
   op.target ?? null,
-  op.countedDirectory ?? null
+  op.countedDirectory ?? null,
+  ...(op.pending === undefined ? [] : [op.pending])
 ]
 
 const packElection = (election: ElectionOp): ReadonlyArray<unknown> => [
@@ -275,7 +279,8 @@ const opOf = (row: Row): PartitionOp => ({
   adding: row.nullable(() => row.numbers()),
   removing: row.nullable(() => row.numbers()),
   target: row.nullable(() => row.numbers()),
-  countedDirectory: row.nullable(() => row.string())
+  countedDirectory: row.nullable(() => row.string()),
+  ...(row.hasMore ? { pending: row.number() } : {})
 })
 
 const changeOf = (row: Row): ConfigChange => ({

@@ -10,13 +10,17 @@ import type { EndpointImage, MetadataImage } from "./MetadataImage.ts"
 
 const LISTENER = "chronik-commands"
 
+/** A command, or a new field of a command. `JointQuorum` is `PartitionOp.pending`. */
+type Gated = SecurityCommand["_tag"] | "JointQuorum"
+
 /** Raised with each release that adds commands. The first release had no number. */
-const LEVEL_OF: Readonly<Record<SecurityCommand["_tag"], number>> = {
+const LEVEL_OF: Readonly<Record<Gated, number>> = {
   CreateAcls: 1,
   DeleteAcls: 1,
   AlterScramCredentials: 1,
   PutDelegationToken: 1,
-  RemoveDelegationTokens: 1
+  RemoveDelegationTokens: 1,
+  JointQuorum: 2
 }
 
 export const KNOWN_COMMANDS: EndpointImage = {
@@ -27,7 +31,7 @@ export const KNOWN_COMMANDS: EndpointImage = {
 }
 
 /** The nodes that would stop if this were proposed, by id. */
-export const nodesWithout = (image: MetadataImage, { _tag }: SecurityCommand): ReadonlyArray<number> =>
+export const nodesWithout = (image: MetadataImage, { _tag }: { readonly _tag: Gated }): ReadonlyArray<number> =>
   [...image.brokers.values()]
     .filter(({ endpoints }) => {
       const known = endpoints.find(({ listener }) => listener === LISTENER)

@@ -10,6 +10,7 @@ import { HashMap, Option } from "effect"
 import type { Acl } from "../security/Acl.ts"
 import type { DelegationToken, ScramCredential, ScramMechanism } from "../security/Credentials.ts"
 import type { ClientQuota } from "./ClientQuotas.ts"
+import type { Move } from "./Move.ts"
 
 export interface PartitionImage {
   readonly partition: number
@@ -31,7 +32,7 @@ export interface PartitionImage {
   readonly leaderEpoch: number
   /** The leader of `leaderEpoch` was elected without a quorum: records may have been lost (rule 21). */
   readonly unclean: boolean
-  /** Raised by each change of the counted replicas, and by each learner that comes: it tells the lives of a replica apart. */
+  /** Raised by each change of the counted replicas, by each new learner, and by each change of `move.pending`. */
   readonly configVersion: number
   /** Learners: they get the log and count for nothing. */
   readonly adding: ReadonlyArray<number>
@@ -44,6 +45,8 @@ export interface PartitionImage {
   readonly removing: ReadonlyArray<number>
   /** The set that a reassignment is on its way to, in order of preference; empty when there is none. */
   readonly target: ReadonlyArray<number>
+  /** Present only while `target` is not empty. */
+  readonly move?: Move | undefined
   /** End offset of the command that elected this leader: a restarted node leads only what was elected after it registered. */
   readonly electedAt: number
 }

@@ -16,6 +16,7 @@ import { assert } from "../base/Assert.ts"
 import type { NewPartition, PartitionOp, PartitionOps } from "./Command.ts"
 import { EMPTY_DELTA, type MetadataDelta } from "./MetadataDelta.ts"
 import type { BrokerImage, MetadataFields, MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
+import { moveAfter, NO_NODE, pendingOf } from "./Move.ts"
 import type { Outcome } from "./Outcome.ts"
 import { addedAtOf, countedReplicas, mayBeInSync, NO_LEARNERS } from "./Replicas.ts"
 
@@ -155,7 +156,11 @@ const changedPartition = (
   const adding = op.adding ?? partition.adding
   const counted = countedOf(replicas, adding)
   const before = countedOf(partition.replicas, partition.adding)
-  const sameCounted = counted.length === before.length && counted.every((node) => before.includes(node))
+  const flipped = [...counted, ...before].find((node) => counted.includes(node) !== before.includes(node))
+  const sameCounted = flipped === undefined
+  const move = moveAfter(partition, op, flipped)
+  // A confirmation must be of the joint quorum that is in force.
+  const samePending = (move?.pending ?? NO_NODE) === pendingOf(partition)
   // A replica that was removed and is added again begins anew: the version tells its two lives apart.
   const sameLearners = adding.every((node) => partition.adding.includes(node))
   const next: PartitionImage = {
@@ -166,8 +171,9 @@ const changedPartition = (
     addedAt: adding.length === 0 ? NO_LEARNERS : adding.map((node) => addedAtOf(partition, node) ?? endOffset),
     removing: (op.removing ?? partition.removing).filter((node) => counted.includes(node)),
     target: op.target ?? partition.target,
+    move,
     isr: op.isr ?? partition.isr,
-    configVersion: partition.configVersion + (sameCounted && sameLearners ? 0 : 1),
+    configVersion: partition.configVersion + (sameCounted && sameLearners && samePending ? 0 : 1),
     ...(op.election === null
       ? {}
       : {

@@ -3,7 +3,7 @@
  * `[version, clusterId, offset, nextStream, nextProducerId, brokers, brokerConfigs, features, topics, commands, groupConfigs,
  * clientMetrics, clientQuotas, acls, scramUsers, delegationTokens]`. Version 1 had no directories of replicas, version 2 nothing
  * after `commands`, version 3 nothing after `clientQuotas`. While there are no ACLs, users and tokens version 3 is written: nodes
- * of the first release read it, too. They pass over `addedAt`, which ends the row of a partition that has learners.
+ * of the first release read it, too. They ignore the optional fields that end a partition's row: `addedAt` and `move`.
  *
  * Everything is written in a defined order (ids, names), so equal images have equal bytes on every node. Integrity (checksum,
  * atomic replacement) is the file's matter: `server/metadata/SnapshotFile`.
@@ -23,6 +23,7 @@ import {
   type PartitionImage,
   type TopicImage
 } from "./MetadataImage.ts"
+import type { Move } from "./Move.ts"
 import { NO_LEARNERS } from "./Replicas.ts"
 import { aclOf, packAcl, packScram, packToken, scramOf, tokenOf } from "./SecurityCodec.ts"
 
@@ -98,7 +99,8 @@ const packTopic = (topic: TopicImage): ReadonlyArray<unknown> => [
     p.directories,
     p.unclean,
     p.target,
-    ...(p.adding.length === 0 ? [] : [p.addedAt])
+    ...(p.adding.length === 0 ? [] : [p.addedAt]),
+    ...(p.move === undefined ? [] : [[p.move.original, p.move.pending, p.move.settled]])
   ])
 ]
 
@@ -234,8 +236,10 @@ const partitionOf = (
       : { directories: written.replicas.map(directoryOf), unclean: false, target: [] }
   const { adding } = written
   const addedAt = adding.length === 0 ? NO_LEARNERS : row.hasMore ? row.numbers() : adding.map(() => 0)
-  return { ...written, ...later, addedAt }
+  return { ...written, ...later, addedAt, ...(row.hasMore ? { move: row.struct(moveOf) } : {}) }
 }
+
+const moveOf = (row: Row): Move => ({ original: row.numbers(), pending: row.number(), settled: row.boolean() })
 
 const resultOf = (row: Row): CommandResult => {
   switch (row.number()) {

@@ -1,5 +1,6 @@
 /** What the metadata image says to one replica: its assignment, as the machine takes it. */
 import type { MetadataImage, PartitionImage } from "../metadata/MetadataImage.ts"
+import { NO_NODE, pendingOf } from "../metadata/Move.ts"
 import { countedReplicas, learners } from "../metadata/Replicas.ts"
 import type { Assignment } from "../replication/Assignment.ts"
 
@@ -22,6 +23,7 @@ export const assignmentOf = (
     unclean: partition.unclean,
     counted,
     learners: learners(partition),
+    pending: pendingOf(partition) === NO_NODE ? undefined : pendingOf(partition),
     minInSync: minInSyncOf(partition, minInSync),
     isr: partition.isr,
     // Rule 19: not in an epoch from before this process.

@@ -12,6 +12,8 @@ export interface Assignment {
   readonly counted: ReadonlyArray<ReplicaId>
   /** Replicas being added: they get the log, they count for nothing. */
   readonly learners: ReadonlyArray<ReplicaId>
+  /** The node that joins or leaves `counted` next: a commit also needs a majority of the resulting set (rule 36). */
+  readonly pending?: number | undefined
   readonly minInSync: number
   /**
    * Nodes of the in-sync set as the image has it when the epoch begins: the new leader goes on from there, as in Kafka, so that acks=all is
@@ -35,6 +37,7 @@ const sameReplicas = (a: ReadonlyArray<ReplicaId>, b: ReadonlyArray<ReplicaId>):
 export const sameAssignment = (a: Assignment, b: Assignment): boolean =>
   a.epoch === b.epoch &&
   a.configVersion === b.configVersion &&
+  a.pending === b.pending &&
   a.minInSync === b.minInSync &&
   a.mayLead === b.mayLead &&
   a.unclean === b.unclean &&

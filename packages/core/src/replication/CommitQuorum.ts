@@ -50,6 +50,12 @@ export function heldBy(offsets: ReadonlyArray<number>, minInSync: number): Held 
   return held
 }
 
+/** Rule 36: what also a majority of the next set holds. `next`: its offsets, as for `heldBy`. */
+export const heldJointly = (held: Held, next: ReadonlyArray<number>): Held => {
+  const byNext = greatest(next, majorityOf(next.length))
+  return { byMajority: Math.min(held.byMajority, byNext), byQuorum: Math.min(held.byQuorum, byNext) }
+}
+
 /**
  * Rule 6: with the marker on a majority everything before it is committed (Raft section 5.4.2, the marker as the no-op of the
  * term); beyond its start Q replicas are asked for.

@@ -7,7 +7,16 @@
  */
 import { assert } from "../base/Assert.ts"
 import type { Assignment } from "./Assignment.ts"
-import { committedBy, greatest, type Held, heldBy, majorityOf, NOT_HELD, quorumOf } from "./CommitQuorum.ts"
+import {
+  committedBy,
+  greatest,
+  type Held,
+  heldBy,
+  heldJointly,
+  majorityOf,
+  NOT_HELD,
+  quorumOf
+} from "./CommitQuorum.ts"
 import { largestHeld } from "./Divergence.ts"
 import { FollowerProgress } from "./FollowerProgress.ts"
 import type { Acknowledgement, Batch, Frame, Mismatch, NotYet, ReplicaId } from "./Frame.ts"
@@ -349,7 +358,11 @@ export class Leader<D> {
       const follower = this.#counted[i]
       this.#offsets[i] = follower === undefined ? own : this.#offsetOf(follower)
     }
-    return heldBy(this.#offsets, this.#assignment.minInSync)
+    const held = heldBy(this.#offsets, this.#assignment.minInSync)
+    const { pending } = this.#assignment
+    if (pending === undefined) return held
+    const next = this.#followers.filter(({ counted, replica }) => counted !== (replica.node === pending))
+    return heldJointly(held, [...next.map(this.#offsetOf), ...(pending === this.#seat.self.node ? [] : [own])])
   }
 
   /** Moves everything that depends on who holds what. HW = max(old, new): never back (rule 6). */

@@ -5,10 +5,12 @@
  * leader elected that lacks what was committed. Nodes apply the metadata late (rules 11 and 17), messages are lost, delayed
  * and doubled, nodes die, come back, and lose their disks; controllers die between any two steps. All chance is one seed's.
  */
+
 import { Prng } from "../../src/base/Prng.ts"
 import { Controller, defaultControllerOptions } from "../../src/controller/Controller.ts"
 import type { PartitionReport, PromiseAnswer, PromiseRequest, Report } from "../../src/controller/Messages.ts"
 import type { Command } from "../../src/metadata/Command.ts"
+import { KNOWN_COMMANDS } from "../../src/metadata/KnownCommands.ts"
 import { emptyImage, type MetadataImage, type PartitionImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import { countedReplicas, learners, majorityOf } from "../../src/metadata/Replicas.ts"
@@ -146,7 +148,7 @@ export class ModelCluster {
 
   #register(node: ModelNode): void {
     const { id: nodeId, incarnation, directoryId } = node
-    this.#apply({ _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints: [], rack: null })
+    this.#apply({ _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints: [KNOWN_COMMANDS], rack: null })
   }
 
   // --- one step of everything

@@ -17,12 +17,14 @@ import type {
   Report
 } from "../../src/controller/Messages.ts"
 import { type Command, ConfigOp, ConfigResource, type PartitionOp } from "../../src/metadata/Command.ts"
+import { KNOWN_COMMANDS } from "../../src/metadata/KnownCommands.ts"
 import {
   type CommandResult,
   emptyImage,
   type MetadataImage,
   type TopicImage
 } from "../../src/metadata/MetadataImage.ts"
+import { NO_NODE } from "../../src/metadata/Move.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import { isLeaving, standingCommand } from "../../src/metadata/Standing.ts"
 import { errorName } from "../../src/model/ErrorCode.ts"
@@ -50,6 +52,8 @@ export class Scenario {
   readonly #controllers = new Map<string, Controller>()
   #current = "A"
   readonly #nodes = new Map<number, Node>()
+  /** Nodes of an earlier release, until they restart. */
+  readonly #old = new Set<number>()
   #pending: Array<{ readonly by: Controller; readonly ticket: number; readonly command: Command }> = []
   #held = false
   #trace: Array<string> = []
@@ -85,6 +89,7 @@ export class Scenario {
         for (const [name, value] of args) this.#options = { ...this.#options, [name]: Number(value) }
         return
       case "nodes":
+        for (const node of numbers(args.get("old") ?? "")) this.#old.add(node)
         for (const word of words) this.#register(Number(word))
         return
       case "restart":
@@ -197,12 +202,14 @@ export class Scenario {
     const node = this.#nodes.get(nodeId) ?? { directoryId: `d${nodeId}`, incarnation: 1, wipes: 0 }
     this.#nodes.set(nodeId, node)
     const { directoryId, incarnation } = node
-    this.#apply({ _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints: [], rack: null })
+    const endpoints = this.#old.has(nodeId) ? [] : [KNOWN_COMMANDS]
+    this.#apply({ _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints, rack: null })
   }
 
   #restart(nodeId: number, wiped: boolean): void {
     const node = this.#nodes.get(nodeId)!
     node.incarnation++
+    this.#old.delete(nodeId)
     if (wiped) node.directoryId = `d${nodeId}${"'".repeat(++node.wipes)}`
     this.#register(nodeId)
   }
@@ -397,6 +404,7 @@ const showOp = (op: PartitionOp): string => {
   if (op.adding !== null) fields.push(`adding=[${op.adding}]`)
   if (op.removing !== null) fields.push(`removing=[${op.removing}]`)
   if (op.target != null) fields.push(`target=[${op.target}]`)
+  if (op.pending !== undefined) fields.push(op.pending === NO_NODE ? "withdraw" : `announce ${op.pending}`)
   if (op.countedDirectory != null) fields.push(`counted on ${op.countedDirectory}`)
   if (op.election === null) return `change ${name}${at} ${fields.join(" ")}`
   const { leader, leaderEpoch, unclean, directoryId } = op.election

@@ -7,7 +7,7 @@
  * ```
  * nodes A B C counted=A,B min=2 leader=A tell=50     a new world; all listed nodes are counted unless said otherwise;
  *                                                    tell: an idle follower hears of the high watermark after so long
- * assign A B epoch=1 leader=B v=1 counted=… learners=… isr=… min=… mayLead=no unclean     ("all": every node that is up)
+ * assign A B epoch=1 leader=B v=1 counted=… learners=… pending=C|none isr=… min=… mayLead=no unclean     ("all": every node that is up)
  * append A 3 acks=all | send A [B] batches=1 tail=5 | deliver [A B] [last] [twice] | drop [A B] | sync A [2]
  * promise B 1 | crash A keep=1 | restart A | wipe A | tick 500 | startAt A 5 | compact A 5 covered | handover A B | disconnect A B
  * settle [A B] quiet | show A … | progress A
@@ -157,6 +157,7 @@ export class Scenario {
     const counted = args.get("counted")
     const learners = args.get("learners")
     const isr = args.get("isr")
+    const pending = args.get("pending")
     this.#assignment = {
       epoch: Number(args.get("epoch") ?? last.epoch),
       configVersion: Number(args.get("v") ?? last.configVersion),
@@ -164,6 +165,7 @@ export class Scenario {
       unclean: names.includes("unclean"),
       counted: counted === undefined ? last.counted : this.#ids(counted),
       learners: learners === undefined ? last.learners : this.#ids(learners),
+      pending: pending === "none" ? undefined : pending === undefined ? last.pending : this.#ids(pending)[0]!.node,
       minInSync: Number(args.get("min") ?? last.minInSync),
       ...(isr === undefined ? {} : { isr: this.#ids(isr).map(({ node }) => node) })
     }

@@ -1,5 +1,5 @@
 /**
- * AlterPartitionReassignments (key 45): give partitions other replicas, or stop doing so (null replicas).
+ * AlterPartitionReassignments (key 45): give partitions other replicas, or return to the original ones (null replicas).
  *
  * Versions: 1 `allowReplicationFactorChange`.
  *
@@ -8,7 +8,10 @@
  * need that is refused, not forgotten.
  * @see KIP-455, KIP-860
  */
+import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { originalOf } from "@chronik-effect/core/metadata/Move.ts"
+import { isLeaving } from "@chronik-effect/core/metadata/Standing.ts"
 import { replicasInForce, wantedReplicasCommand } from "@chronik-effect/core/metadata/WantedReplicas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { OperatorOrder } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -54,7 +57,7 @@ export const make = Effect.gen(function* () {
                 const judged =
                   name === METADATA_TOPIC
                     ? judgeLeader(store.shared?.log, replicas)
-                    : judge(store.image(), name, partitionIndex, replicas, mayChangeFactor)
+                    : judge(store.image(), store.brokerConfig(), name, partitionIndex, replicas, mayChangeFactor)
                 const verdict =
                   "_tag" in judged
                     ? Effect.andThen(noteFewer(store, name, replicas), carry(judged)).pipe(
@@ -119,6 +122,7 @@ const judgeLeader = (log: SharedLog | undefined, replicas: ReadonlyArray<number>
 /** What is wrong, or that nothing is to be done, or what the controller has to do. */
 const judge = (
   image: MetadataImage,
+  config: BrokerConfig,
   topic: string,
   number: number,
   replicas: ReadonlyArray<number> | null,
@@ -132,15 +136,32 @@ const judge = (
   }
   const { topicId } = found
   if (replicas === null) {
-    return isMoving(partition)
-      ? { _tag: "CancelReassignment", topicId, partition: number }
-      : refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "It has no reassignment.")
+    const wanted = replicasInForce(found, config)
+    return notCancellable(image, partition, wanted) ?? { _tag: "CancelReassignment", topicId, partition: number }
   }
   return (
     invalid(image, replicas) ??
     factorChanged(partition, replicas, mayChangeFactor) ??
     (isThere(partition, replicas) ? NONE : { _tag: "Reassign", topicId, partition: number, target: replicas })
   )
+}
+
+/** A cancellation that changes nothing, or that the controller would undo at once, is rejected. */
+const notCancellable = (image: MetadataImage, partition: PartitionImage, wanted: number): Verdict | undefined => {
+  if (!isMoving(partition)) return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "It has no reassignment.")
+  const original = originalOf(partition)
+  if (isThere(partition, original)) {
+    return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, `It is already returning to its replicas ${original}.`)
+  }
+  const cannot = (reason: string) =>
+    refused(
+      ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+      `It cannot return to the replicas ${original}: ${reason}. Reassign it to the replicas that you want instead.`
+    )
+  const gone = original.find((node) => !image.brokers.has(node) || isLeaving(image, node))
+  if (gone !== undefined) return cannot(`node ${gone} is being removed or has been removed`)
+  const isWidening = original.length > 0 && original.length < wanted && partition.target.length > original.length
+  return isWidening ? cannot(`the cluster is restoring the topic's replication factor of ${wanted}`) : undefined
 }
 
 const invalid = (image: MetadataImage, replicas: ReadonlyArray<number>): Verdict | undefined => {

@@ -209,8 +209,8 @@ export const KEPT_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 17",
     what: "A replica that was removed and is added again raises no version, so that its two lives look the same.",
     file: "packages/core/src/metadata/ReplayPartitions.ts",
-    find: "(sameCounted && sameLearners ? 0 : 1)",
-    replace: "(sameCounted || !sameLearners ? 0 : 1)",
+    find: "(sameCounted && sameLearners && samePending ? 0 : 1)",
+    replace: "(sameCounted && samePending ? 0 : 1)",
     scenario: "controller/reassignment"
   }),
   kept({

@@ -283,12 +283,12 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 17",
     what: "What learners hold counts towards the high watermark.",
     file: `${REPLICATION}/Leader.ts`,
-    find: "return heldBy(this.#offsets, this.#assignment.minInSync)",
+    find: "const held = heldBy(this.#offsets, this.#assignment.minInSync)",
     replace: `const offsets = this.#offsets
     for (const learner of this.#followers.filter((one) => !one.counted)) {
       offsets[offsets.indexOf(Math.min(...offsets))] = this.#offsetOf(learner)
     }
-    return heldBy(offsets, this.#assignment.minInSync)`,
+    const held = heldBy(offsets, this.#assignment.minInSync)`,
     seedsMax: 60,
     sets: [...REASSIGNED, "bias=none", "faultEveryMs=200", "crashWeight=1"]
   },
