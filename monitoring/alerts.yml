@@ -22,6 +22,20 @@ groups:
         annotations:
           summary: "{{ $value }} partitions led by {{ $labels.instance }} refuse acks=all"
           description: Fewer replicas are in sync than min.insync.replicas asks for.
+      - alert: ChronikPartitionsRejectWrites
+        expr: chronik_partitions_rejecting_writes > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} partitions led by {{ $labels.instance }} reject writes"
+          description: The leader is sick, or too few replicas are in sync. `chronik-effect cluster status` gives the reason.
+      - alert: ChronikNodeProblem
+        expr: chronik_node_problems > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Node {{ $labels.node }} reports {{ $labels.kind }}"
+          description: "`chronik-effect cluster status` and the node's log say what failed and what to do."
       - alert: ChronikLogFull
         expr: chronik_wal_full == 1
         labels: { severity: critical }

@@ -44,13 +44,27 @@ export interface Cluster {
   readonly nodes: ReadonlyArray<ClusterNode>
   readonly topics: number
   readonly partitions: number
-  /** Partitions without a leader (-1) or with replicas that are behind: at most 1,000 of them. */
+  /** The verdict of `cluster status`. Absent in responses from older releases, as is `problems`. */
+  readonly healthy?: boolean | undefined
+  /** Which node is sick and why: at most 1,000. */
+  readonly problems?:
+    | ReadonlyArray<{
+        readonly node: number
+        readonly kind: string
+        readonly message: string
+        readonly topic?: string | undefined
+        readonly partition?: number | undefined
+      }>
+    | undefined
+  /** Partitions that reject writes (leader -1: none), then under-replicated ones: at most 1,000. */
   readonly trouble: ReadonlyArray<{
     readonly topic: string
     readonly partition: number
     readonly leader: number
     readonly replicas: ReadonlyArray<number>
     readonly inSync: ReadonlyArray<number>
+    readonly rejectsWrites?: boolean | undefined
+    readonly behind?: ReadonlyArray<number> | undefined
   }>
   readonly troubleLeftOut: number
   /** Under way; null where the cluster does not tell. */

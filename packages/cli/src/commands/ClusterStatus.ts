@@ -1,13 +1,13 @@
 /**
- * `cluster status`: nodes, controller, and what is wrong with partitions, of any Kafka-compatible cluster.
+ * `cluster status`: the nodes, the controller, and what is wrong, for any Kafka-compatible cluster.
  */
+import { type Move, openListeners } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import {
-  type ClusterStatus,
-  clusterStatus,
-  type Move,
-  openListeners,
-  type PartitionStatus
-} from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
+  type ClusterHealth,
+  clusterHealth,
+  type NodeProblem,
+  type PartitionTrouble
+} from "@chronik-effect/server/client/kafka/ClusterHealth.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED } from "../CliFailure.ts"
@@ -15,65 +15,85 @@ import { renderTable } from "../render/table.ts"
 import { print, switched } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
-const NO_CONTROLLER =
+export const NO_CONTROLLER =
   "There is no controller: too few of the nodes that vote on the metadata reach each other. All this is as the last one saw it."
 /** Of each kind of trouble; the rest is counted. */
 const SHOWN_MAX = 20
+/** A majority survives the loss of one replica only from this number on. */
+const REPLICAS_MIN = 3
 
-const nameOf = ({ topic, partition }: Pick<PartitionStatus, "topic" | "partition">): string => `${topic}-${partition}`
-const behindOf = ({ replicas, inSync }: PartitionStatus): ReadonlyArray<number> =>
-  replicas.filter((node) => !inSync.includes(node))
+const nameOf = ({ topic, partition }: Pick<NodeProblem, "topic" | "partition">): string => `${topic}-${partition}`
+
+export const describeProblem = (problem: NodeProblem): string =>
+  `Node ${problem.node}, ${problem.kind}${problem.topic === undefined ? "" : ` on ${nameOf(problem)}`}: ${problem.message}`
 
 export async function status(parsed: Parsed): Promise<number> {
   const { found, open } = await withClient(parsed, (client) =>
-    Effect.flatMap(clusterStatus(client), (found) =>
+    Effect.flatMap(clusterHealth(client), (found) =>
       Effect.map(openListeners(client, found.nodes), (open) => ({ found, open }))
     )
   )
-  const leaderless = found.partitions.filter(({ leader }) => leader < 0)
-  const behind = found.partitions.filter((partition) => behindOf(partition).length > 0)
-  const isControlled = found.controller >= 0
-  const isWhole = leaderless.length === 0 && behind.length === 0 && found.nodes.every(({ alive }) => alive)
-  const healthy = isControlled && isWhole
   if (switched(parsed, "json")) {
-    const { partitions, ...rest } = found
-    const shown = behind.map((partition) => ({ ...partition, behind: behindOf(partition) }))
-    print(JSON.stringify({ healthy, ...rest, open, partitions: partitions.length, leaderless, behind: shown }))
+    const { healthy, partitions, trouble, ...rest } = found
+    const leaderless = partitions.filter(({ leader }) => leader < 0)
+    const rejectingWrites = trouble.filter(({ rejectsWrites }) => rejectsWrites)
+    const behind = trouble.filter(({ behind }) => behind.length > 0)
+    print(
+      JSON.stringify({ healthy, ...rest, open, partitions: partitions.length, leaderless, rejectingWrites, behind })
+    )
   } else {
     const lines = open.map(({ node, listener }) => `Node ${node} is open: whoever reaches ${listener} needs no login.`)
-    print([render(found, leaderless, behind), ...lines].join("\n"))
+    print([renderNodes(found), "", ...renderFindings(found), ...lines].join("\n"))
   }
-  return healthy ? 0 : EXIT_FAILED
+  return found.healthy ? 0 : EXIT_FAILED
 }
 
-function render(
-  { clusterId, controller, nodes, topics, partitions, moves }: ClusterStatus,
-  leaderless: ReadonlyArray<PartitionStatus>,
-  behind: ReadonlyArray<PartitionStatus>
-): string {
-  const rows = nodes.map(({ node, host, port, alive, leads, replicas }) => [
-    `${node}`,
-    `${host}:${port}`,
-    `${alive ? "alive" : "gone"}${node === controller ? ", controller" : ""}`,
-    `${leads}`,
-    `${replicas}`
-  ])
+function renderNodes({ clusterId, controller, nodes, problems }: ClusterHealth): string {
+  const rows = nodes.map(({ node, host, port, alive, leads, replicas }) => {
+    const kinds = new Set(problems.filter((one) => one.node === node && one.kind !== "down").map(({ kind }) => kind))
+    const presence = alive ? "alive" : kinds.size > 0 ? "fenced" : "gone"
+    const state = [presence, ...(node === controller ? ["controller"] : []), ...kinds].join(", ")
+    return [`${node}`, `${host}:${port}`, state, `${leads}`, `${replicas}`]
+  })
   const columns = [{ title: "NODE" }, { title: "ADDRESS" }, { title: "STATE" }] as const
   const counts = [
     { title: "LEADS", align: "right" },
     { title: "REPLICAS", align: "right" }
   ] as const
-  return [
-    `Cluster ${clusterId}`,
-    renderTable([...columns, ...counts], rows),
-    "",
-    ...(controller < 0 ? [NO_CONTROLLER] : []),
-    `Topics: ${topics}, partitions: ${partitions.length}; ${leaderless.length} without a leader, ${behind.length} with replicas that are behind`,
-    ...some(leaderless, (partition) => `${nameOf(partition)}  no leader; replicas on ${partition.replicas.join(", ")}`),
-    ...some(behind, (partition) => `${nameOf(partition)}  behind: ${behindOf(partition).join(", ")}`),
-    ...some(moves ?? [], (move) => `${nameOf(move)}  ${changeOf(move)}`)
-  ].join("\n")
+  return `Cluster ${clusterId}\n${renderTable([...columns, ...counts], rows)}`
 }
+
+function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
+  const { controller, nodes, topics, partitions, moves, problems, trouble, unchecked } = health
+  const leaderless = trouble.filter(({ leader }) => leader < 0)
+  const rejecting = trouble.filter(({ rejectsWrites }) => rejectsWrites)
+  const behind = trouble.filter(({ behind }) => behind.length > 0)
+  const fragile =
+    nodes.length < REPLICAS_MIN ? 0 : partitions.filter((one) => one.replicas.length < REPLICAS_MIN).length
+  return [
+    ...(controller < 0 ? [NO_CONTROLLER] : []),
+    `Topics: ${topics}, partitions: ${partitions.length}; ${leaderless.length} without a leader, ${behind.length} with replicas that are behind, ${rejecting.length} rejecting writes`,
+    ...some(problems, describeProblem),
+    ...some(rejecting, (partition) => `${nameOf(partition)}  ${rejectionOf(partition)}`),
+    ...some(behind, (partition) => `${nameOf(partition)}  behind: ${partition.behind.join(", ")}`),
+    ...some(moves ?? [], (move) => `${nameOf(move)}  ${changeOf(move)}`),
+    ...(fragile === 0
+      ? []
+      : [
+          `Partitions with fewer than ${REPLICAS_MIN} replicas: ${fragile}. They reject writes while one of their nodes is down.`
+        ]),
+    ...(unchecked.length === 0
+      ? []
+      : [
+          `The disks and replicas of nodes ${unchecked.join(", ")} were not checked: that needs the DescribeConfigs permission on the cluster.`
+        ])
+  ]
+}
+
+const rejectionOf = ({ leader, replicas, inSync }: PartitionTrouble): string =>
+  leader < 0
+    ? `no leader; replicas on ${replicas.join(", ")}`
+    : `rejects writes; leader ${leader}, in sync: ${inSync.join(", ")}`
 
 const changeOf = ({ adding, removing }: Move): string =>
   [

@@ -8,6 +8,7 @@ import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.t
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import { type ClusterHealth, clusterHealth } from "@chronik-effect/server/client/kafka/ClusterHealth.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { type KafkaClient, parseBootstrap } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
@@ -15,6 +16,7 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED, usage } from "../CliFailure.ts"
 import { paintFor } from "../render/paint.ts"
+import { describeProblem, NO_CONTROLLER } from "./ClusterStatus.ts"
 import { print, switched } from "./Flags.ts"
 import { bootstrapOf, withClient } from "./WithClient.ts"
 
@@ -35,7 +37,7 @@ const ROOM_SHARE_MIN = 0.1
 /** Every address that clients are sent to must be one that they reach. */
 const brokers = (client: KafkaClient, asked: ReadonlyArray<{ readonly host: string }>) =>
   Effect.gen(function* () {
-    const metadata = yield* client.metadata(null)
+    const metadata = yield* client.metadata([])
     const findings: Array<Finding> = []
     const answering: Array<number> = []
     for (const { nodeId, host, port } of metadata.brokers) {
@@ -63,20 +65,28 @@ const brokers = (client: KafkaClient, asked: ReadonlyArray<{ readonly host: stri
         )
       )
     }
-    for (const topic of metadata.topics) {
-      const offline = topic.partitions.filter(({ leaderId }) => leaderId < 0).length
-      const behind = topic.partitions.filter(
-        ({ isrNodes, replicaNodes }) => isrNodes.length < replicaNodes.length
-      ).length
-      if (offline > 0)
-        findings.push(problem(`Topic ${topic.name} has ${offline} partitions without a leader: its brokers are down.`))
-      else if (behind > 0)
-        findings.push(
-          warning(`Topic ${topic.name} has ${behind} partitions with replicas that lag behind or are down.`)
-        )
-    }
     return { findings, answering }
   })
+
+/** Kinds of problems that leave the cluster serving and need no action here. `brokers` reports an unreachable broker. */
+const WARNING_KINDS: ReadonlySet<string> = new Set(["down", "unreachable", "voters-changing"])
+
+const health = ({ controller, problems, trouble }: ClusterHealth): ReadonlyArray<Finding> => [
+  ...(controller < 0 ? [problem(NO_CONTROLLER)] : []),
+  ...problems.map((found) => (WARNING_KINDS.has(found.kind) ? warning : problem)(describeProblem(found))),
+  ...Array.from(
+    Map.groupBy(trouble, ({ topic }) => topic),
+    ([topic, partitions]) => {
+      const leaderless = partitions.filter(({ leader }) => leader < 0).length
+      const rejecting = partitions.filter(({ rejectsWrites }) => rejectsWrites).length
+      if (leaderless > 0)
+        return problem(`Topic ${topic} has ${leaderless} partitions without a leader: its brokers are down.`)
+      if (rejecting > 0)
+        return problem(`Topic ${topic} has ${rejecting} partitions that reject writes. "cluster status" lists them.`)
+      return warning(`Topic ${topic} has ${partitions.length} partitions with replicas that lag behind or are down.`)
+    }
+  )
+]
 
 const gigabytes = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)} GiB`
 
@@ -157,6 +167,7 @@ export async function doctor(parsed: Parsed): Promise<number> {
       return [
         ok(`A broker answers at ${bootstrap}.`),
         ...findings,
+        ...health(yield* clusterHealth(client)),
         ...(yield* disks(client, answering)),
         ...(asked.some(({ host }) => LOOPBACK.test(host)) ? limits() : []),
         ...(switched(parsed, "write") ? yield* roundTrip(client) : [])

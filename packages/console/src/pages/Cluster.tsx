@@ -13,14 +13,20 @@ const EVENTS = 100
 type ClusterView = Success<"Cluster">
 
 /** The whole state in a sentence. */
-function stateOf({ nodes, partitions, trouble, troubleLeftOut }: ClusterView): readonly [well: boolean, text: string] {
+function stateOf(view: ClusterView): readonly [well: boolean, text: string] {
+  const { healthy, nodes, partitions, problems = [], trouble, troubleLeftOut } = view
   const leaderless = trouble.filter(({ leader }) => leader === -1).length
+  const rejecting = trouble.filter(({ rejectsWrites }) => rejectsWrites).length
+  const sick = problems.find(({ kind }) => kind !== "down")
   const gone = nodes.filter(({ alive }) => !alive)
   if (leaderless > 0) return [false, `${many(leaderless, "partition has", "partitions have")} no leader`]
+  if (rejecting > 0) return [false, `${many(rejecting, "partition rejects", "partitions reject")} writes`]
+  if (sick !== undefined) return [false, `Node ${sick.node} has a problem: ${sick.kind}`]
   if (gone.length > 0)
     return [false, `${gone.map(({ node }) => `Node ${node}`).join(", ")} ${gone.length === 1 ? "is" : "are"} silent`]
   const behind = trouble.length + troubleLeftOut
   if (behind > 0) return [false, `${many(behind, "partition has", "partitions have")} a replica that is behind`]
+  if (healthy === false) return [false, "The cluster is electing leaders"]
   return [true, partitions === 0 ? "Ready for the first topic" : "All partitions are led and in sync"]
 }
 
@@ -81,6 +87,7 @@ export function ClusterPage() {
           </table>
         </div>
       </section>
+      <NodeProblems view={value} />
       {value.trouble.length > 0 && <Trouble view={value} />}
       <Happened />
     </>
@@ -88,6 +95,26 @@ export function ClusterPage() {
 }
 
 const TROUBLE_SHOWN = 50
+
+function NodeProblems({ view: { problems = [] } }: { readonly view: ClusterView }) {
+  if (problems.length === 0) return null
+  return (
+    <section>
+      <h2>Node problems</h2>
+      <ul>
+        {problems.slice(0, TROUBLE_SHOWN).map(({ node, kind, message, topic, partition }) => (
+          <li key={`${node} ${kind} ${topic} ${partition}`}>
+            <span class="bad">{`Node ${node}, ${kind}${topic === undefined ? "" : ` on ${topic}-${partition}`}: `}</span>
+            {message}
+          </li>
+        ))}
+      </ul>
+      {problems.length > TROUBLE_SHOWN && (
+        <p class="soft">{many(problems.length - TROUBLE_SHOWN, "other")} not shown.</p>
+      )}
+    </section>
+  )
+}
 
 function Trouble({ view: { trouble, troubleLeftOut } }: { readonly view: ClusterView }) {
   const more = trouble.length - Math.min(trouble.length, TROUBLE_SHOWN) + troubleLeftOut
@@ -99,20 +126,22 @@ function Trouble({ view: { trouble, troubleLeftOut } }: { readonly view: Cluster
           <thead>
             <tr>
               <th>Partition</th>
+              <th>State</th>
               <th>Leader</th>
               <th>In sync</th>
               <th>Behind or gone</th>
             </tr>
           </thead>
           <tbody>
-            {trouble.slice(0, TROUBLE_SHOWN).map(({ topic, partition, leader, replicas, inSync }) => (
+            {trouble.slice(0, TROUBLE_SHOWN).map(({ topic, partition, leader, inSync, rejectsWrites, behind = [] }) => (
               <tr key={`${topic} ${partition}`}>
                 <td>
                   <a data-row href={hrefOf("topics", topic, "partitions")} class="code">{`${topic}-${partition}`}</a>
                 </td>
+                <td class={rejectsWrites ? "bad" : "warn"}>{rejectsWrites ? "rejects writes" : "under-replicated"}</td>
                 <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "nobody" : leader}</td>
                 <td>{inSync.join(", ") || "nobody"}</td>
-                <td class="warn">{replicas.filter((node) => !inSync.includes(node)).join(", ")}</td>
+                <td class="warn">{behind.join(", ")}</td>
               </tr>
             ))}
           </tbody>

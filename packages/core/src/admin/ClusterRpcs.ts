@@ -9,7 +9,18 @@ export const PartitionTrouble = Schema.Struct({
   /** -1: nobody. */
   leader: Schema.Int,
   replicas: Schema.Array(Schema.Int),
-  inSync: Schema.Array(Schema.Int)
+  inSync: Schema.Array(Schema.Int),
+  /** A produce request with acks=all would fail or time out. Absent in responses from older releases, as is `behind`. */
+  rejectsWrites: Schema.optional(Schema.Boolean),
+  behind: Schema.optional(Schema.Array(Schema.Int))
+})
+
+export const NodeProblem = Schema.Struct({
+  node: Schema.Int,
+  kind: Schema.String,
+  message: Schema.String,
+  topic: Schema.optional(Schema.String),
+  partition: Schema.optional(Schema.Int)
 })
 
 export const Cluster = Rpc.make("Cluster", {
@@ -31,7 +42,11 @@ export const Cluster = Rpc.make("Cluster", {
     ),
     topics: Schema.Int,
     partitions: Schema.Int,
-    /** Partitions without a leader or with replicas that are behind: at most 1,000 of them. */
+    /** The verdict of `cluster status`. Absent in responses from older releases, as is `problems`. */
+    healthy: Schema.optional(Schema.Boolean),
+    /** At most 1,000. */
+    problems: Schema.optional(Schema.Array(NodeProblem)),
+    /** Partitions that reject writes, then under-replicated ones: at most 1,000. */
     trouble: Schema.Array(PartitionTrouble),
     troubleLeftOut: Schema.Int,
     /** Under way; null where the cluster does not tell. */

@@ -11,6 +11,7 @@ import { AdminError } from "./AdminErrors.ts"
  * - `slow-request`: `api`, `durationMs`; at most one a second
  * - `fiber-restarted`, `fiber-gave-up`: `fiber`
  * - `node-started`, `node-lost`, `node-back`, `node-removed`: `subject`
+ * - `problem`, `problem-cleared`: `subject`, and `topic` and `partition` for a problem of one replica
  * - `missed`: the reader was too slow for what came here
  */
 export const EVENT_KINDS = [
@@ -23,6 +24,8 @@ export const EVENT_KINDS = [
   "node-lost",
   "node-back",
   "node-removed",
+  "problem",
+  "problem-cleared",
   "missed"
 ] as const
 export type EventKind = (typeof EVENT_KINDS)[number]

@@ -5,13 +5,15 @@
  * - `replica-failed`: one replica is damaged or has broken an invariant; it has `topic` and `partition`
  * - `records-conflict`: committed records contradict the leader's log and were saved to a file; it has `topic` and `partition`
  * - `no-controller`: the node has had no contact with a controller for a session timeout
+ * - `voters-changing`: the controller is adding or replacing a voter of the metadata log
  */
 export const PROBLEM_KINDS = [
   "disk-full",
   "disk-stalled",
   "replica-failed",
   "records-conflict",
-  "no-controller"
+  "no-controller",
+  "voters-changing"
 ] as const
 export type ProblemKind = (typeof PROBLEM_KINDS)[number]
 

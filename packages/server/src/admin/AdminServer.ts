@@ -8,8 +8,10 @@
  * ```
  * Loaded with the first connection. `door` is where the node stands as soon as it serves: until then only its state is told.
  */
-import { Cause, type Context, Effect, Fiber, type Scope } from "effect"
+import { Cause, Context, Effect, Fiber, type Scope } from "effect"
+import { NodeConfig } from "../config/NodeConfig.ts"
 import type { HttpExchange } from "../io/HttpPort.ts"
+import { NodeHealth } from "../observe/NodeHealth.ts"
 import { type AdminCalls, makeAdminCalls } from "./AdminCalls.ts"
 import type { HandlerServices } from "./AdminHandlers.ts"
 import { type Fault, fault, refuse, reply } from "./Answers.ts"
@@ -72,9 +74,7 @@ const answer = (
     if (refusal !== undefined) return refused(exchange, refusal)
     const { node } = door
     if (path === "/health") return reply(exchange, 200, { status: "up" })
-    if (path === "/ready") {
-      return reply(exchange, node === undefined ? 503 : 200, { status: node === undefined ? "starting" : "ready" })
-    }
+    if (path === "/ready") return readiness(exchange, node)
     if (node === undefined) return refused(exchange, fault(503, "Unavailable", STARTING))
     if (route !== undefined) return Effect.provideContext(route.answer(exchange), node)
     if (path === "/api") return reply(exchange, 200, listCalls())
@@ -85,6 +85,15 @@ const answer = (
       (calls) => (call === undefined ? callOverRpc(exchange, calls) : callOverJson(exchange, call, calls))
     )
   })
+
+/** Probes need no token, so the response has only the kinds of problems: their messages name topics and files. */
+const readiness = (exchange: HttpExchange, node: Door["node"]): Effect.Effect<void> => {
+  if (node === undefined) return reply(exchange, 503, { status: "starting" })
+  const { all, isUnavailable } = Context.get(node, NodeHealth)
+  if (all.length === 0) return reply(exchange, 200, { status: "ready" })
+  const found = { node: Context.get(node, NodeConfig).nodeId, problems: [...new Set(all.map(({ kind }) => kind))] }
+  return reply(exchange, isUnavailable ? 503 : 200, { status: isUnavailable ? "unavailable" : "ready", ...found })
+}
 
 /** Without its query, and without a last slash, which some clients add. */
 const pathOf = (url: string): string => url.replace(/\?.*$/s, "").replace(/(.)\/$/, "$1")

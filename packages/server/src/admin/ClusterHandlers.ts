@@ -1,6 +1,7 @@
 /** The cluster as a whole, and where its partitions are to be. */
 import { Effect } from "effect"
 import * as ClusterAdmin from "../client/kafka/ClusterAdmin.ts"
+import { clusterHealth } from "../client/kafka/ClusterHealth.ts"
 import type { OwnKafka } from "./OwnKafka.ts"
 
 /** As the contract says. */
@@ -8,12 +9,13 @@ const TROUBLE_MAX = 1_000
 
 export const clusterHandlers = (kafka: OwnKafka) => ({
   Cluster: () =>
-    Effect.map(kafka(ClusterAdmin.clusterStatus), ({ partitions, ...status }) => {
-      const trouble = partitions.filter(({ leader, inSync, replicas }) => leader < 0 || inSync.length < replicas.length)
+    Effect.map(kafka(clusterHealth), ({ partitions, trouble, problems, unchecked: _, ...status }) => {
+      const worstFirst = trouble.toSorted((a, b) => Number(b.rejectsWrites) - Number(a.rejectsWrites))
       return {
         ...status,
         partitions: partitions.length,
-        trouble: trouble.slice(0, TROUBLE_MAX),
+        problems: problems.slice(0, TROUBLE_MAX),
+        trouble: worstFirst.slice(0, TROUBLE_MAX),
         troubleLeftOut: Math.max(0, trouble.length - TROUBLE_MAX)
       }
     }),

@@ -15,6 +15,7 @@ import { makeNodeAccess } from "../security/NodeClient.ts"
 import { nodePrincipal } from "../security/NodeLogin.ts"
 
 const TIMEOUT_MS = 15_000
+const PASS_OVER_MS = 2_000
 /** Stands for this node. No network has such a name. */
 const HERE = "this-node.invalid"
 
@@ -48,6 +49,7 @@ export const makeOwnKafka = Effect.gen(function* () {
     bootstrap: `${HERE}:${listener.port}`,
     clientId: "chronik-effect-admin",
     timeoutMs: TIMEOUT_MS,
+    passOverMs: PASS_OVER_MS,
     ...others,
     connect,
     // This node is asked without a way around the network, where clients may have to log in.

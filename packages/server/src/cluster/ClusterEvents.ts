@@ -8,6 +8,7 @@ import type { BrokerImage, MetadataImage, TopicImage } from "@chronik-effect/cor
 import { Effect, Layer } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type EventLog, Events } from "../observe/EventLog.ts"
+import { announceProblems } from "./ProblemEvents.ts"
 
 const SINGLY_MAX = 10
 
@@ -77,6 +78,7 @@ export const layerClusterEvents = Layer.effectDiscard(
   Effect.gen(function* () {
     const metadata = yield* MetadataStore
     const events = yield* Events
+    yield* announceProblems
     let before = metadata.image()
     const unsubscribe = metadata.subscribe((delta, now) => {
       tellChanges(events, delta, before, now)

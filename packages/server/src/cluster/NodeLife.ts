@@ -16,6 +16,7 @@ import { replicasInForce } from "@chronik-effect/core/metadata/WantedReplicas.ts
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Acquaintance, PEER_LISTENER } from "@chronik-effect/core/node/Acquaintance.ts"
 import { ControlDesk, type DeskPorts } from "@chronik-effect/core/node/ControlDesk.ts"
+import type { Problem } from "@chronik-effect/core/node/Problem.ts"
 import type { OperatorOrder } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Deferred, Effect, Exit, Layer, Random } from "effect"
 import type { Alarm } from "../actor/Alarm.ts"
@@ -26,6 +27,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { SharedStore } from "../metadata/SharedStore.ts"
 import { AdminPort } from "../network/AdminPort.ts"
 import { KafkaPort } from "../network/KafkaPort.ts"
+import { NodeHealth, type ProblemList } from "../observe/NodeHealth.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { Peers } from "../peer/Peers.ts"
 import { Partitions } from "../replication/Partitions.ts"
@@ -71,7 +73,14 @@ const ROUND_MS = 5
 /** An entry that changes more partitions, a fence, is work enough for its round. */
 const CHANGES_A_ROUND_MAX = 1_000
 
+const NO_CONTROLLER: Problem = {
+  kind: "no-controller",
+  message:
+    "No controller has confirmed this node within broker.session.timeout.ms, so it rejects writes. Check that a majority of the nodes is running and that this node can reach them."
+}
+
 interface LifeParts {
+  readonly health: ProblemList
   readonly host: ClusterHost["Service"]
   readonly metadata: MetadataStore["Service"]
   readonly shared: SharedStore
@@ -111,6 +120,9 @@ class Life {
   readonly #alarm: Alarm
   #passing = false
   #sitsOut = false
+  /** Infinite until the node has registered; 0 after its first contact with a controller. */
+  #contactDueMs = Number.POSITIVE_INFINITY
+  readonly #sessionMs: number
   /** Undefined while the desk has had no work in this round. */
   #busySinceMs: number | undefined
 
@@ -119,6 +131,7 @@ class Life {
     this.#parts = parts
     const heartbeatMs = broker.integer("broker.heartbeat.interval.ms")
     const sessionMs = broker.integer("broker.session.timeout.ms")
+    this.#sessionMs = sessionMs
     const disconnectedMs = Math.min(Math.ceil(sessionMs / 3), DISCONNECTED_MS_MAX)
     const balanceSeconds = broker.integer("leader.imbalance.check.interval.seconds")
     const controller: ControllerOptions = {
@@ -176,9 +189,21 @@ class Life {
     }
     this.#alarm.set(desk.nextDeadline())
     replication.contacted()
+    this.#reportContact()
     if (desk.registered) Deferred.doneUnsafe(this.registered, Exit.void)
     if (desk.mayStop) Deferred.doneUnsafe(this.mayStop, Exit.void)
     if (desk.refused) Deferred.doneUnsafe(this.refused, Exit.void)
+  }
+
+  /** A node that is starting or stopping is expected to be out of contact for a moment. */
+  #reportContact(): void {
+    const { desk } = this
+    const { health, host } = this.#parts
+    if (desk.registered) this.#contactDueMs = Math.min(this.#contactDueMs, host.nowMs() + this.#sessionMs)
+    if (!desk.lostController) {
+      this.#contactDueMs = 0
+      health.clear(NO_CONTROLLER)
+    } else if (!desk.wantsToStop && host.nowMs() >= this.#contactDueMs) health.report(NO_CONTROLLER)
   }
 
   /** Each input pumps a slice, and each slice brings inputs: without a bound a large fail-over would be one turn of the loop. */
@@ -285,7 +310,7 @@ const make = Effect.fnUntraced(function* () {
     endpoints: [...(yield* KafkaPort).endpoints, ...(yield* AdminPort).endpoints, ...peer, KNOWN_COMMANDS],
     rack: broker.text("broker.rack") ?? null
   }
-  const parts = { host, metadata, shared, replication, peers, acquaintance }
+  const parts = { health: yield* NodeHealth, host, metadata, shared, replication, peers, acquaintance }
   const life = new Life(parts, broker, random, registration)
   const stop = life.listen(incoming)
   yield* Effect.addFinalizer(() => Effect.sync(stop))

@@ -27,5 +27,10 @@ export const DIRECTORY_STEPS: ReadonlyArray<MigrationStep<MetadataStore | Partit
     from: 5,
     what: "from now on large batches are written to their files only, where older versions would not look for them",
     run: Effect.void
+  },
+  {
+    from: 6,
+    what: "from now on it may hold damaged replicas and conflicting records, which older versions would not report",
+    run: Effect.void
   }
 ]

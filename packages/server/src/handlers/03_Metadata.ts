@@ -23,12 +23,10 @@ import {
   type MetadataResponse
 } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { Deferred, Effect, Exit, Result } from "effect"
-import { NodeConfig } from "../config/NodeConfig.ts"
+import { type ClientView, makeClientView } from "../metadata/ClientView.ts"
 import {
   brokersWithout,
   CLUSTER_OPERATIONS,
-  controllerId,
-  liveBrokerViews,
   nodeIds,
   OPERATIONS_NOT_ASKED,
   partitionView,
@@ -55,7 +53,7 @@ const CREATIONS_AT_ONCE = 256
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const partitions = yield* Partitions
-  const { nodeId } = yield* NodeConfig
+  const viewFor = yield* makeClientView
   const starting = StartingTopics.make(store, partitions.awaitServing, yield* Effect.clockWith(Effect.succeed))
   const create = yield* makeAutoCreation(store)
 
@@ -116,7 +114,7 @@ export const make = Effect.gen(function* () {
     api: MetadataApi,
     handle: (request, context) =>
       Effect.map(find(request, context.apiVersion), (found) =>
-        responseTo(request, found, store.image(), nodeId, context)
+        responseTo(request, found, store.image(), viewFor(context.listener), context)
       )
   }
   return handler
@@ -136,10 +134,9 @@ const responseTo = (
   request: MetadataRequest,
   found: ReadonlyArray<Found>,
   image: MetadataImage,
-  nodeId: number,
+  { live: brokers, controllerId }: ClientView,
   { apiVersion, listener }: RequestContext
 ): MetadataResponse => {
-  const brokers = liveBrokerViews(image, listener)
   const live = nodeIds(brokers)
   const hidden = apiVersion >= LISTENER_NOT_FOUND_FROM ? brokersWithout(image, listener) : undefined
   const operations = request.includeTopicAuthorizedOperations ? TOPIC_OPERATIONS : OPERATIONS_NOT_ASKED
@@ -147,7 +144,7 @@ const responseTo = (
     throttleTimeMs: 0,
     brokers: brokers.map(({ nodeId, endpoint, rack }) => ({ nodeId, host: endpoint.host, port: endpoint.port, rack })),
     clusterId: image.clusterId,
-    controllerId: controllerId(nodeId, brokers),
+    controllerId,
     topics: found.map((one) => answerOf(one, live, hidden, operations)),
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? CLUSTER_OPERATIONS : OPERATIONS_NOT_ASKED,
     errorCode: ErrorCode.NONE

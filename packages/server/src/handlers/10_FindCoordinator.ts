@@ -20,6 +20,7 @@ import {
 import { Effect } from "effect"
 import { type CoordinatorLocation, GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
+import { makeClientView } from "../metadata/ClientView.ts"
 import type { Handler } from "./Handler.ts"
 
 const BATCHED_FROM = 4
@@ -30,14 +31,25 @@ interface Found extends CoordinatorLocation {
   readonly errorMessage: string
 }
 
+const NOT_AVAILABLE: CoordinatorLocation = {
+  errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  nodeId: -1,
+  host: "",
+  port: -1
+}
+
 export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
   const transactions = yield* TransactionCoordinator
+  const viewFor = yield* makeClientView
 
   const find = (key: string, keyType: number, listener: string): Effect.Effect<Found> => {
     if (keyType !== GROUP_KEY && keyType !== TRANSACTION_KEY) return Effect.succeed(notServed(keyType))
     const located = keyType === GROUP_KEY ? groups.find(key, listener) : transactions.find(key, listener)
-    return Effect.map(located, (location) => ({ ...location, errorMessage: messageOf(location.errorCode) }))
+    return Effect.map(located, (found) => {
+      const location = viewFor(listener).live.some(({ nodeId }) => nodeId === found.nodeId) ? found : NOT_AVAILABLE
+      return { ...location, errorMessage: messageOf(location.errorCode) }
+    })
   }
 
   const handler: Handler<FindCoordinatorRequest, FindCoordinatorResponse> = {

@@ -7,18 +7,23 @@
  *
  * Traps: `configurationKeys` null or empty asks for all; unknown keys are left out, not refused; a list without the defaults
  * breaks tools that compare it with what they want. A resource that is named twice is answered twice.
+ *
+ * A request for only the broker key `HEALTH_KEY` returns the node's health report instead (`core/node/HealthReport`).
  */
+import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { shown } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { configsInForce } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { HEALTH_KEY, type HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import {
   DescribeConfigsApi,
   type DescribeConfigsRequest,
   type DescribeConfigsResponse
 } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { Effect, HashMap, Option } from "effect"
+import { makeHealthReport } from "../cluster/HealthReport.ts"
 import { LogLevels } from "../config/LogLevels.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { tooManyResources } from "../metadata/ConfigChanges.ts"
@@ -41,13 +46,15 @@ type Described =
   | { readonly errorCode: ErrorCode; readonly message: string }
 
 const BROKER_LOGGER = 8
+const STRING_TYPE = 2
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const levels = yield* LogLevels
   const { nodeId } = yield* NodeConfig
+  const healthReport = yield* makeHealthReport
 
-  const describe = ({ resourceType, resourceName: name }: Resource): Described => {
+  const describe = ({ resourceType, resourceName: name, configurationKeys: keys }: Resource): Described => {
     switch (resourceType) {
       case ConfigResource.TOPIC:
         return describeTopic(store, name)
@@ -55,7 +62,7 @@ export const make = Effect.gen(function* () {
         if (name === "") return { entries: clusterDefaultEntries(store.brokerConfig()) }
         return (
           otherNode(name, nodeId, `expected ${nodeId} or empty string,`) ?? {
-            entries: brokerEntries(store.brokerConfig())
+            entries: keys?.join() === HEALTH_KEY ? healthReport().map(healthEntry) : brokerEntries(store.brokerConfig())
           }
         )
       case BROKER_LOGGER:
@@ -86,6 +93,17 @@ export const make = Effect.gen(function* () {
       }))
   }
   return handler
+})
+
+const healthEntry = (item: HealthItem): ConfigEntry => ({
+  name: HEALTH_KEY,
+  value: JSON.stringify(item),
+  readOnly: true,
+  configSource: ConfigSource.DEFAULT,
+  isSensitive: false,
+  synonyms: [],
+  configType: STRING_TYPE,
+  documentation: null
 })
 
 const describeTopic = (store: MetadataStore["Service"], name: string): Described => {

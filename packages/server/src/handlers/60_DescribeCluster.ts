@@ -12,14 +12,8 @@ import {
   type DescribeClusterResponse
 } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { Effect } from "effect"
-import { NodeConfig } from "../config/NodeConfig.ts"
-import {
-  allBrokerViews,
-  CLUSTER_OPERATIONS,
-  controllerId,
-  liveBrokerViews,
-  OPERATIONS_NOT_ASKED
-} from "../metadata/ClusterView.ts"
+import { makeClientView } from "../metadata/ClientView.ts"
+import { CLUSTER_OPERATIONS, OPERATIONS_NOT_ASKED } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 
@@ -28,7 +22,7 @@ const CONTROLLERS = 2
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
-  const { nodeId } = yield* NodeConfig
+  const viewFor = yield* makeClientView
 
   const handler: Handler<DescribeClusterRequest, DescribeClusterResponse> = {
     api: DescribeClusterApi,
@@ -36,15 +30,15 @@ export const make = Effect.gen(function* () {
       Effect.sync(() => {
         const image = store.image()
         if (request.endpointType !== BROKERS) return refused(request.endpointType)
-        const live = liveBrokerViews(image, listener)
-        const shown = request.includeFencedBrokers ? allBrokerViews(image, listener) : live
+        const { all, live, controllerId } = viewFor(listener)
+        const shown = request.includeFencedBrokers ? all : live
         return {
           throttleTimeMs: 0,
           errorCode: ErrorCode.NONE,
           errorMessage: null,
           endpointType: BROKERS,
           clusterId: image.clusterId,
-          controllerId: controllerId(nodeId, live),
+          controllerId,
           brokers: shown.map(({ nodeId, endpoint, rack, fenced }) => ({
             brokerId: nodeId,
             host: endpoint.host,

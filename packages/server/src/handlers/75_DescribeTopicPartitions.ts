@@ -17,13 +17,8 @@ import {
   type DescribeTopicPartitionsResponse
 } from "@chronik-effect/core/protocol/messages/75_DescribeTopicPartitions.ts"
 import { Effect } from "effect"
-import {
-  liveBrokerViews,
-  nodeIds,
-  OPERATIONS_NOT_ASKED,
-  partitionView,
-  TOPIC_OPERATIONS
-} from "../metadata/ClusterView.ts"
+import { makeClientView } from "../metadata/ClientView.ts"
+import { nodeIds, OPERATIONS_NOT_ASKED, partitionView, TOPIC_OPERATIONS } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 
@@ -32,6 +27,7 @@ type Cursor = NonNullable<DescribeTopicPartitionsResponse["nextCursor"]>
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
+  const viewFor = yield* makeClientView
   const handler: Handler<DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse> = {
     api: DescribeTopicPartitionsApi,
     handle: (request, { listener }) =>
@@ -40,7 +36,8 @@ export const make = Effect.gen(function* () {
         if (!isPlace(request)) return invalid(request)
         const most = store.brokerConfig().integer("max.request.partition.size.limit")
         const limit = Math.max(1, Math.min(most, request.responsePartitionLimit))
-        return { throttleTimeMs: 0, ...page(namesOf(request, image), image, listener, request.cursor, limit) }
+        const live = nodeIds(viewFor(listener).live)
+        return { throttleTimeMs: 0, ...page(namesOf(request, image), image, live, request.cursor, limit) }
       })
   }
   return handler
@@ -62,11 +59,10 @@ const namesOf = (request: DescribeTopicPartitionsRequest, image: MetadataImage):
 const page = (
   names: ReadonlyArray<string>,
   image: MetadataImage,
-  listener: string,
+  live: ReadonlySet<number>,
   cursor: DescribeTopicPartitionsRequest["cursor"],
   limit: number
 ): Pick<DescribeTopicPartitionsResponse, "topics" | "nextCursor"> => {
-  const live = nodeIds(liveBrokerViews(image, listener))
   const topics: Array<TopicAnswer> = []
   let room = limit
   for (const name of names) {

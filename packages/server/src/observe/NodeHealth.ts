@@ -3,7 +3,7 @@
  *
  * The list is in memory. A component whose problem outlasts a restart reports it again at startup.
  */
-import type { Problem, ProblemKey } from "@chronik-effect/core/node/Problem.ts"
+import type { Problem, ProblemKey, ProblemKind } from "@chronik-effect/core/node/Problem.ts"
 import { Context } from "effect"
 
 export type ProblemListener = (problem: Problem, change: "reported" | "cleared") => void
@@ -28,6 +28,16 @@ export class ProblemList {
     if (problem === undefined) return
     this.#problems.delete(key)
     for (const listener of this.#listeners) listener(problem, "cleared")
+  }
+
+  /** For problems of the whole node, which have no partition. */
+  has(kind: ProblemKind): boolean {
+    return this.#problems.has(keyOf({ kind }))
+  }
+
+  /** The node accepts no writes at all. */
+  get isUnavailable(): boolean {
+    return this.has("disk-full") || this.has("disk-stalled") || this.has("no-controller")
   }
 
   /** Oldest first. */

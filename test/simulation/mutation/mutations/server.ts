@@ -1,5 +1,6 @@
 /** Bugs of the server's shells and of what stands between them and the machines: sought in runs of the server's own layers. */
 import type { Mutation } from "../Mutation.ts"
+import { STATUS_MUTATIONS } from "./status.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
 
 const SERVER = "packages/server/src"
@@ -305,5 +306,6 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [],
     scene: "a node whose removal a snapshot passes over begins anew"
   },
+  ...STATUS_MUTATIONS,
   ...TRANSACTION_MUTATIONS
 ]

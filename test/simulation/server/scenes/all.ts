@@ -13,11 +13,13 @@ import { REMOVAL_SCENES } from "./removals.ts"
 import { REPLICA_SCENES } from "./replicas.ts"
 import { type Play, playScene } from "./Scene.ts"
 import { SNAPSHOT_SCENES } from "./snapshots.ts"
+import { STATUS_SCENES } from "./status.ts"
 import { TRANSACTION_SCENES } from "./transactions.ts"
 import { UNCLEAN_SCENES } from "./unclean.ts"
 
 export const SCENES: ReadonlyArray<Play> = [
   ...NODE_SCENES,
+  ...STATUS_SCENES,
   ...METADATA_SCENES,
   ...REPLICA_SCENES,
   ...MOVE_SCENES,

@@ -1,4 +1,6 @@
-/** The metadata log, the other nodes, and how far the followers of this node's partitions are behind. */
+/** The metadata log, the other nodes, this node's health, and how far the followers of its partitions are behind. */
+import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import { PROBLEM_KINDS } from "@chronik-effect/core/node/Problem.ts"
 import type { QuorumState } from "../../metadata/MetadataLog.ts"
 import type { MeasureSet } from "../../observe/Measures.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
@@ -27,6 +29,28 @@ export const clusterMetrics = (
   page.histograms("chronik_metadata_change_seconds", "From a change of metadata until it is in force here.", 1e-6, [
     [{}, measures.proposals]
   ])
+}
+
+/** From the same report as `cluster status`. */
+export const healthMetrics = (page: MetricPage, node: number, report: ReadonlyArray<HealthItem>): void => {
+  const problems = report.filter((found) => found.item === "problem")
+  const partitions = report.filter((found) => found.item === "partition")
+  page.labelled(
+    "chronik_node_problems",
+    "gauge",
+    "Current problems of this node, by kind.",
+    PROBLEM_KINDS.map((kind) => [{ node, kind }, problems.filter((problem) => problem.kind === kind).length] as const)
+  )
+  page.gauge(
+    "chronik_partitions_rejecting_writes",
+    "Partitions led here that reject acks=all, for any reason.",
+    partitions.filter(({ rejectsWrites }) => rejectsWrites).length
+  )
+  page.gauge(
+    "chronik_partitions_under_replicated",
+    "Partitions led here with a replica that is behind or missing.",
+    partitions.filter(({ behind }) => behind.length > 0).length
+  )
 }
 
 /** By node, of all partitions that this one leads. */

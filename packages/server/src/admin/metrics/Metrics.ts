@@ -5,6 +5,7 @@
  * the services that know it.
  */
 import { Effect } from "effect"
+import { makeHealthReport } from "../../cluster/HealthReport.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { MetadataLog } from "../../metadata/MetadataLog.ts"
@@ -20,7 +21,7 @@ import { LogCleaner } from "../../storage/cleaning/LogCleaner.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"
 import { Settler } from "../../storage/settling/Settler.ts"
 import { Wal } from "../../storage/wal/Wal.ts"
-import { clusterMetrics, replicaMetrics } from "./ClusterMetrics.ts"
+import { clusterMetrics, healthMetrics, replicaMetrics } from "./ClusterMetrics.ts"
 import { endOffsets, groupMetrics } from "./GroupMetrics.ts"
 import { fiberMetrics, loopMetrics, processMetrics } from "./NodeMetrics.ts"
 import { networkMetrics, requestMetrics } from "./RequestMetrics.ts"
@@ -53,6 +54,7 @@ export const metricsPage = Effect.gen(function* () {
     "Replicas made here, those opened at the start included.",
     partitions.replicasCreated()
   )
+  healthMetrics(page, nodeId, (yield* makeHealthReport)())
   replicaMetrics(page, partitions.replication)
   groupMetrics(page, yield* (yield* GroupCoordinator).summarize(endOffsets(partitions)))
   fiberMetrics(page, yield* Fibers)

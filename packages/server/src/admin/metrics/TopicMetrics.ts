@@ -51,7 +51,7 @@ export const topicMetrics = Effect.fnUntraced(function* (
 ) {
   const topics = new Map<string, TopicSums>()
   const all = noSums()
-  const counts = { here: 0, led: 0, underReplicated: 0, underMinIsr: 0, offline: 0 }
+  const counts = { here: 0, led: 0, underMinIsr: 0, offline: 0 }
   for (const partition of partitions.all()) {
     const sums = topics.get(partition.topic) ?? noSums()
     topics.set(partition.topic, sums)
@@ -62,7 +62,6 @@ export const topicMetrics = Effect.fnUntraced(function* (
     if (partition.closedWith !== 0) counts.offline++
     else if (partition.leads) {
       counts.led++
-      if (partition.inSyncReplicas < partition.replicas) counts.underReplicated++
       if (partition.lacksReplicas) counts.underMinIsr++
     }
     if (counts.here % PARTITIONS_A_TURN === 0) yield* Effect.yieldNow
@@ -107,7 +106,7 @@ export const topicMetrics = Effect.fnUntraced(function* (
 
 const partitionMetrics = (
   page: MetricPage,
-  counts: Readonly<Record<"here" | "led" | "underReplicated" | "underMinIsr" | "offline", number>>,
+  counts: Readonly<Record<"here" | "led" | "underMinIsr" | "offline", number>>,
   image: MetadataImage,
   measures: MeasureSet
 ): void => {
@@ -117,7 +116,6 @@ const partitionMetrics = (
   page.gauge("chronik_partitions_led", "Partitions that this node leads.", counts.led)
   page.gauge("chronik_partitions_offline", "Partitions here that failed and take nothing.", counts.offline)
   page.gauge("chronik_partitions_leaderless", "Partitions of the cluster without a leader, as known here.", leaderless)
-  page.gauge("chronik_partitions_under_replicated", "Led here, with a replica that is behind.", counts.underReplicated)
   page.gauge("chronik_partitions_under_min_isr", "Led here, and refusing acks=all.", counts.underMinIsr)
   page.counter("chronik_out_bytes_total", "Records sent to consumers, in bytes.", measures.fetchedBytes)
   page.histograms(

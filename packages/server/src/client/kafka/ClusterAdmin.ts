@@ -100,11 +100,13 @@ const listMoves = Effect.fnUntraced(function* (connection: Connection) {
 })
 
 export const clusterStatus = (client: KafkaClient): Effect.Effect<ClusterStatus, ClientError> =>
-  client.atAny((connection) =>
+  client.atAny(() =>
     Effect.gen(function* () {
+      // First, because it passes over brokers that are cut off from the controller.
+      const { topics } = yield* client.metadata(null)
+      const connection = yield* client.any
       const cluster = yield* describe(connection)
       const controller = yield* controllerOf(connection)
-      const { topics } = yield* client.metadata(null)
       const moves = yield* listMoves(connection)
       const partitions = topics.flatMap((topic) =>
         topic.partitions.map(

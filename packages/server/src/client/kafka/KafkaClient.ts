@@ -102,7 +102,10 @@ export class KafkaClient {
   private readonly passOverMs: number | undefined
   /** Addresses that were passed over, until they answer: a frozen process takes connections, a dead machine refuses none. */
   private readonly silent = new Set<string>()
-  private readonly reach: (broker: BrokerAddress) => BrokerAddress
+  /** Addresses of brokers that named no controller. They are cut off from the cluster, so other brokers are asked first. */
+  private readonly cutOff = new Set<string>()
+  /** The address at which this client connects to a broker. */
+  readonly reach: (broker: BrokerAddress) => BrokerAddress
   private readonly onWaiting: ((error: ClientError) => void) | undefined
   private readonly how: Pick<ConnectionOptions, "login" | "tls" | "connect">
   private readonly scope: Scope.Scope
@@ -205,8 +208,9 @@ export class KafkaClient {
     let last = clientError("connect", "There is no broker to connect to.")
     const addresses = [...this.brokers.values(), ...this.bootstrap]
     const openMs = addresses.length > 1 ? this.passOverMs : undefined
-    for (let i = 0; i < addresses.length; i++) {
-      const address = addresses[(i + this.failures) % addresses.length]!
+    const rotated = addresses.map((_, i) => addresses[(i + this.failures) % addresses.length]!)
+    const isCutOff = (address: Address) => Number(this.cutOff.has(keyOf(address)))
+    for (const address of rotated.sort((a, b) => isCutOff(a) - isCutOff(b))) {
       if (this.silent.has(keyOf(address))) continue
       const attempt = yield* Effect.result(this.shared(address, openMs))
       if (attempt._tag === "Success") return attempt.success
@@ -236,7 +240,10 @@ export class KafkaClient {
       })
       if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "Metadata")
       this.remember(answer)
-      return answer
+      if (answer.controllerId >= 0) this.cutOff.delete(connection.address)
+      if (answer.controllerId >= 0 || this.cutOff.has(connection.address)) return answer
+      this.cutOff.add(connection.address)
+      return yield* this.metadata(names, allowAutoTopicCreation)
     })
   }
 

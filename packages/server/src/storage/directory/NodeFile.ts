@@ -15,7 +15,7 @@ import { Data, Effect, Predicate, Random } from "effect"
 import { Disk, DiskError, readWhole, writeWhole } from "../../io/Disk.ts"
 
 /** What this program makes of every directory; `Migration` has the steps to it. */
-export const FORMAT = 6
+export const FORMAT = 7
 /** The oldest one that it opens. */
 export const FORMAT_OLDEST = 2
 export const NODE_FILE = "node.json"

@@ -46,11 +46,11 @@ it.effect("a directory of another node, cluster or format, or with a broken file
     const put = (text: string) => writeWhole(disk, "/data", "node.json", new TextEncoder().encode(text))
     put(`{ "format": 1 }`)
     expect(yield* refusal(3)).toContain(
-      "it has format 1, and this program knows formats 2 to 6. Start the version that"
+      "it has format 1, and this program knows formats 2 to 7. Start the version that"
     )
     put(`{ "format": 7, "anything": "else" }`)
     expect(yield* refusal(3)).toContain(
-      "it has format 7, and this program knows formats 2 to 6. A newer version has written"
+      "it has format 7, and this program knows formats 2 to 7. A newer version has written"
     )
     put(`{ "format": 2.5 }`)
     expect(yield* refusal(3)).toContain("fields are missing")

@@ -1,0 +1,98 @@
+/**
+ * The health of a cluster: its metadata, combined with the health report of every node (`core/node/HealthReport`). `cluster status`,
+ * `doctor` and the console all show this one result.
+ *
+ * A broker without such a report, such as Apache Kafka, is judged by the metadata alone.
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { HEALTH_KEY, type HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
+import * as Effect from "effect/Effect"
+import { brokerError, type ClientError, clientError } from "./ClientError.ts"
+import { type ClusterStatus, clusterStatus, type NodeStatus, type PartitionStatus } from "./ClusterAdmin.ts"
+import { RESOURCE_TYPES } from "./ConfigAdmin.ts"
+import type { KafkaClient } from "./KafkaClient.ts"
+
+export interface NodeProblem {
+  readonly node: number
+  /** One of `PROBLEM_KINDS`, or `down` or `unreachable` for a node that gave no report. */
+  readonly kind: string
+  readonly message: string
+  readonly topic?: string
+  readonly partition?: number
+}
+
+export interface PartitionTrouble extends PartitionStatus {
+  /** True for a partition without a leader, too. */
+  readonly rejectsWrites: boolean
+  readonly behind: ReadonlyArray<number>
+}
+
+export interface ClusterHealth extends ClusterStatus {
+  /** There is a controller, no node has a problem, and every replica has caught up. */
+  readonly healthy: boolean
+  readonly problems: ReadonlyArray<NodeProblem>
+  readonly trouble: ReadonlyArray<PartitionTrouble>
+  /** Nodes whose report this client may not read: that needs DescribeConfigs on the cluster. */
+  readonly unchecked: ReadonlyArray<number>
+}
+
+const LIVE_NODE_TIMEOUT_MS = 5_000
+/** A fenced node is usually dead. One that lives responds after it has waited a second for newer metadata. */
+const FENCED_NODE_TIMEOUT_MS = 1_500
+const NODES_AT_ONCE = 16
+
+const readReport = Effect.fnUntraced(function* (client: KafkaClient, { node, host, port }: NodeStatus) {
+  const connection = yield* client.dedicated(client.reach({ nodeId: node, host, port }))
+  const resource = { resourceType: RESOURCE_TYPES.broker, resourceName: `${node}`, configurationKeys: [HEALTH_KEY] }
+  const [result] = (yield* connection.request(DescribeConfigsApi, { resources: [resource] })).results
+  const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+  if (result === undefined || code !== ErrorCode.NONE) {
+    return yield* brokerError(code, "Reading its health report", result?.errorMessage)
+  }
+  const entries = result.configs.filter(({ name }) => name === HEALTH_KEY)
+  return entries.map(({ value }) => JSON.parse(value ?? "{}") as HealthItem)
+}, Effect.scoped)
+
+const askNode = (client: KafkaClient, node: NodeStatus) => {
+  const duration = Math.min(client.timeoutMs, node.alive ? LIVE_NODE_TIMEOUT_MS : FENCED_NODE_TIMEOUT_MS)
+  const orElse = () => Effect.fail(clientError("timeout", `It did not respond within ${duration} ms.`))
+  return Effect.result(Effect.timeoutOrElse(readReport(client, node), { duration, orElse }))
+}
+
+const DOWN = "The controller receives no heartbeats from it. Start the node, or check its log and its network."
+
+export const clusterHealth: (client: KafkaClient) => Effect.Effect<ClusterHealth, ClientError> = Effect.fnUntraced(
+  function* (client) {
+    const status = yield* clusterStatus(client)
+    const reports = yield* Effect.forEach(status.nodes, (node) => askNode(client, node), { concurrency: NODES_AT_ONCE })
+    const problems: Array<NodeProblem> = []
+    const unchecked: Array<number> = []
+    const reported = new Map<string, Extract<HealthItem, { readonly item: "partition" }>>()
+    for (const [i, { node, alive, host, port }] of status.nodes.entries()) {
+      const report = reports[i]!
+      const before = problems.length
+      for (const found of report._tag === "Success" ? report.success : []) {
+        if (found.item === "partition") reported.set(`${node}/${found.partition}/${found.topic}`, found)
+        if (found.item !== "problem") continue
+        const { item: _, ...problem } = found
+        problems.push({ node, ...problem })
+      }
+      if (!alive && problems.length === before) problems.push({ node, kind: "down", message: DOWN })
+      if (!alive || report._tag === "Success") continue
+      const message = `Its health cannot be checked at ${host}:${port}. ${report.failure.message}`
+      if (report.failure.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) unchecked.push(node)
+      else problems.push({ node, kind: "unreachable", message })
+    }
+    const trouble = status.partitions.flatMap((one): ReadonlyArray<PartitionTrouble> => {
+      const report = reported.get(`${one.leader}/${one.partition}/${one.topic}`)
+      const outOfSync = one.replicas.filter((node) => !one.inSync.includes(node))
+      const behind = [...new Set([...outOfSync, ...(report?.behind ?? [])])]
+      const rejectsWrites = one.leader < 0 || report?.rejectsWrites === true
+      return rejectsWrites || behind.length > 0 ? [{ ...one, rejectsWrites, behind }] : []
+    })
+    // A report about a partition whose leader has changed since the metadata was read still counts against the cluster.
+    const healthy = status.controller >= 0 && problems.length + trouble.length + reported.size === 0
+    return { ...status, healthy, problems, trouble, unchecked }
+  }
+)

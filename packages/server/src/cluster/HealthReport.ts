@@ -1,0 +1,66 @@
+/** Builds this node's health report (`core/node/HealthReport`) from its current state, for `cluster status` and the metrics. */
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { type HealthItem, type PartitionHealth, partitionHealth } from "@chronik-effect/core/node/HealthReport.ts"
+import type { Problem } from "@chronik-effect/core/node/Problem.ts"
+import { nextVoterChange, voterWish } from "@chronik-effect/core/node/VoterPlan.ts"
+import { Effect } from "effect"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import { monotonicMicros } from "../io/Turn.ts"
+import type { SharedLog } from "../metadata/MetadataLog.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { NodeHealth } from "../observe/NodeHealth.ts"
+import { Partitions } from "../replication/Partitions.ts"
+
+const VOTERS_CHANGING: Problem = {
+  kind: "voters-changing",
+  message:
+    "The voters of the metadata log are changing, so the cluster may not tolerate a failure yet. Wait until the new voters have caught up."
+}
+
+/** Only the leader of the metadata log has the current voters. */
+const areVotersChanging = (log: SharedLog, image: MetadataImage, nodeId: number): boolean => {
+  const leader = log.leader()
+  if (leader?.node !== nodeId) return false
+  const others = image.liveBrokers().filter((broker) => broker.nodeId !== nodeId)
+  const present = [leader, ...others.map(({ nodeId: node, directoryId }) => ({ node, directoryId }))]
+  return nextVoterChange(log.configuration(), present, (node) => voterWish(image, node, false)) !== undefined
+}
+
+const healthOf = (partitions: Partitions["Service"], topic: string, number: number): PartitionHealth => {
+  const partition = partitions.find(topic, number)
+  if (partition?.closedWith !== ErrorCode.NONE) return { rejectsWrites: true, behind: [] }
+  const hosting = partitions.replication?.hosting
+  const hosted = hosting?.get(partition.topicId, number)
+  if (hosting === undefined || hosted === undefined) return { rejectsWrites: partition.lacksReplicas, behind: [] }
+  return partitionHealth(hosted, hosting.fenced, monotonicMicros() / 1000)
+}
+
+export const makeHealthReport: Effect.Effect<
+  () => ReadonlyArray<HealthItem>,
+  never,
+  NodeConfig | MetadataStore | Partitions
+> = Effect.gen(function* () {
+  const { nodeId } = yield* NodeConfig
+  const metadata = yield* MetadataStore
+  const partitions = yield* Partitions
+  const health = yield* NodeHealth
+  return () => {
+    const image = metadata.image()
+    const isChanging = metadata.shared !== undefined && areVotersChanging(metadata.shared.log, image, nodeId)
+    const problems = isChanging ? [...health.all, VOTERS_CHANGING] : health.all
+    const items = problems.map((problem): HealthItem => ({ item: "problem", ...problem }))
+    const { isUnavailable } = health
+    for (const { name: topic, partitions: all } of image.topics()) {
+      for (const { partition, leader } of all) {
+        if (leader !== nodeId) continue
+        const found = healthOf(partitions, topic, partition)
+        const rejectsWrites = isUnavailable || found.rejectsWrites
+        const { behind } = found
+        if (rejectsWrites || behind.length > 0)
+          items.push({ item: "partition", topic, partition, rejectsWrites, behind })
+      }
+    }
+    return items
+  }
+})

@@ -1,0 +1,34 @@
+/**
+ * The brokers and the controller that this node names to clients.
+ *
+ * A node without a controller cannot know whether it still leads anything. It reports itself as fenced and names no controller, so
+ * that clients turn to the other brokers.
+ */
+import { Effect } from "effect"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import { NodeHealth } from "../observe/NodeHealth.ts"
+import { allBrokerViews, type BrokerView, controllerId } from "./ClusterView.ts"
+import { MetadataStore } from "./MetadataStore.ts"
+
+export interface ClientView {
+  /** Includes fenced brokers. */
+  readonly all: ReadonlyArray<BrokerView>
+  readonly live: ReadonlyArray<BrokerView>
+  /** -1 if there is none. */
+  readonly controllerId: number
+}
+
+export const makeClientView: Effect.Effect<(listener: string) => ClientView, never, MetadataStore | NodeConfig> =
+  Effect.gen(function* () {
+    const store = yield* MetadataStore
+    const { nodeId } = yield* NodeConfig
+    const health = yield* NodeHealth
+    return (listener) => {
+      const isCutOff = health.has("no-controller")
+      const all = allBrokerViews(store.image(), listener).map((broker) =>
+        isCutOff && broker.nodeId === nodeId ? { ...broker, fenced: true } : broker
+      )
+      const live = all.filter(({ fenced }) => !fenced)
+      return { all, live, controllerId: isCutOff ? -1 : controllerId(nodeId, live) }
+    }
+  })

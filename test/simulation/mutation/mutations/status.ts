@@ -1,0 +1,52 @@
+/** Bugs that make a cluster look healthier than it is. */
+import type { Mutation } from "../Mutation.ts"
+
+const planted = (name: string, file: string, find: string, replace: string, scene: string): Mutation => ({
+  name,
+  rule: "status",
+  what: name,
+  file: `packages/${file}`,
+  find,
+  replace,
+  seedsMax: 1,
+  sets: [],
+  scene
+})
+
+export const STATUS_MUTATIONS: ReadonlyArray<Mutation> = [
+  planted(
+    "a returning follower keeps its grace period",
+    "core/src/replication/Replica.ts",
+    "this.#leader?.returned(nowMs, node)",
+    "",
+    "a restarted node is in sync only once it has caught up"
+  ),
+  planted(
+    "the status trusts the in-sync set",
+    "core/src/node/HealthReport.ts",
+    " || !isCurrent(node)",
+    "",
+    "the status names a lagging follower that is still in the in-sync set"
+  ),
+  planted(
+    "the status ignores the quorum of a partition",
+    "core/src/node/HealthReport.ts",
+    "inSync.length < replica.quorum",
+    "false",
+    "the status tells a partition that rejects writes"
+  ),
+  planted(
+    "a node without a controller names itself as leader",
+    "server/src/metadata/ClientView.ts",
+    "isCutOff && broker.nodeId === nodeId",
+    "false",
+    "a node without a controller sends clients to the others"
+  ),
+  planted(
+    "the status ignores the voters",
+    "server/src/cluster/HealthReport.ts",
+    "if (leader?.node !== nodeId) return false",
+    "if (true) return false",
+    "the status is healthy only once a replaced disk votes"
+  )
+]
