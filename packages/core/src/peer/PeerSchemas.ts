@@ -29,11 +29,19 @@ export const RaftMessage = Union([
   raft("PreVoteResponse", { granted: Flag }),
   raft("Vote", { lastIndex: Int, lastTerm: Int, transfer: Flag }),
   raft("VoteResponse", { granted: Flag }),
-  raft("Append", { previousIndex: Int, previousTerm: Int, entries: List(LogEntry), commit: Int, round: Int }),
+  raft("Append", {
+    previousIndex: Int,
+    previousTerm: Int,
+    entries: List(LogEntry),
+    commit: Int,
+    round: Int,
+    acknowledged: Schema.optionalKey(Struct({ index: Int, term: Int }))
+  }),
   raft("AppendResponse", {
     round: Int,
     matchIndex: Int,
-    mismatch: NullOr(Struct({ previousIndex: Int, hintTerm: Int, hintIndex: Int }))
+    mismatch: NullOr(Struct({ previousIndex: Int, hintTerm: Int, hintIndex: Int })),
+    forgot: Schema.optionalKey(Flag)
   }),
   raft("SnapshotChunk", {
     round: Int,

@@ -232,7 +232,7 @@ export function onVoteResponse(p: Participant, m: VoteResponse): void {
 
 /** The leader hands over (dissertation 3.10): campaign without asking first and past everybody's loyalty. */
 export function onTimeoutNow(p: Participant, m: TimeoutNow): void {
-  if (m.term !== p.term || p.role !== "follower" || !p.isVoter) return
+  if (m.term !== p.term || p.role !== "follower" || !p.isVoter || p.log.isIncomplete) return
   if (p.leader === undefined || !sameMember(p.leader, m.from)) return
   p.missed = undefined
   beginElection(p, true)

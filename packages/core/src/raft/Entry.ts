@@ -58,3 +58,9 @@ export interface Snapshot {
 }
 
 export const sameMember = (a: Member, b: Member): boolean => a.node === b.node && a.directoryId === b.directoryId
+
+/** Identifies an entry. */
+export interface EntryId {
+  readonly index: number
+  readonly term: number
+}

@@ -5,11 +5,15 @@
  * durable here, never the end of the local log (rule 1): a tail that nobody has checked yet counts for nothing.
  */
 import { assert } from "../base/Assert.ts"
+import { equalBytes } from "../base/Bytes.ts"
 import { becomeFollower } from "./Election.ts"
-import { type Member, sameMember } from "./Entry.ts"
-import type { Append, SnapshotChunk } from "./Message.ts"
+import { type Entry, type Member, sameMember } from "./Entry.ts"
+import type { Append, AppendResponse, SnapshotChunk } from "./Message.ts"
 import type { Participant } from "./Participant.ts"
 import { Assembly } from "./SnapshotAssembly.ts"
+
+/** Equal to the term of no entry. */
+const NO_TERM = -1
 
 /** A frame of the term's leader: whoever else wanted to lead this term has lost. */
 function follow(p: Participant, leader: Member): void {
@@ -51,6 +55,15 @@ export function onAppend(p: Participant, m: Append): void {
   answerLeader(p)
 }
 
+/** The directory was restored from a snapshot, or its disk lost synced writes. */
+export function noticeForgotten(p: Participant, { acknowledged, from, term }: Append): void {
+  if (acknowledged === undefined || term < p.term || acknowledged.index <= p.log.commitIndex) return
+  if (p.log.termAt(acknowledged.index) === acknowledged.term) return
+  p.log.forgotten = acknowledged
+  // Its vote in this term may be lost too, and must not be cast again.
+  if (p.persistence.hardState.vote === null) p.persistence.setHardState({ term: p.term, vote: from })
+}
+
 /**
  * The newer term in the answer makes a leader step down that nobody can follow any more. It echoes no round: rounds count within
  * a term, and the sender may lead this one by now, to whom an old number would be a proof that was never given.
@@ -86,7 +99,7 @@ function takeEntries(p: Participant, m: Append): number {
     )
     index = entry.index
     if (index <= p.log.lastIndex) {
-      const held = p.log.termAt(index)
+      const held = hasOtherContent(p, entry) ? NO_TERM : p.log.termAt(index)
       if (held === entry.term) continue
       if (index <= p.log.commitIndex) {
         assert(held === undefined, "logs must agree on what is committed (leader completeness)")
@@ -98,6 +111,24 @@ function takeEntries(p: Participant, m: Append): number {
     p.append(entry)
   }
   return index
+}
+
+/** A term can have two leaders, one after the other, if a voter that elected the first was restored from a snapshot. */
+function hasOtherContent(p: Participant, entry: Entry): boolean {
+  const held = p.log.entryAt(entry.index)
+  return held !== undefined && (held.kind !== entry.kind || !equalBytes(held.payload, entry.payload))
+}
+
+/** The first index at which a current leader's message proves that the two logs differ. Changes nothing. */
+export function contradictedAt(p: Participant, m: Append | SnapshotChunk): number | undefined {
+  if (m.term < p.term) return undefined
+  const differs = (index: number, term: number) => (p.log.termAt(index) ?? term) !== term
+  if (m._tag === "SnapshotChunk") return differs(m.snapshotIndex, m.snapshotTerm) ? m.snapshotIndex : undefined
+  const last = Math.min(m.previousIndex, p.log.lastIndex)
+  // Terms never fall along a log, so the leader has none of the entries of later terms up to there.
+  if ((p.log.termAt(last) ?? 0) > m.previousTerm) return (p.log.lastAtMost(last, m.previousTerm) ?? 0) + 1
+  if (differs(m.previousIndex, m.previousTerm)) return m.previousIndex
+  return m.entries.find((entry) => differs(entry.index, entry.term) || hasOtherContent(p, entry))?.index
 }
 
 export function onSnapshotChunk(p: Participant, m: SnapshotChunk): void {
@@ -186,5 +217,6 @@ export function answerLeader(p: Participant): void {
   following.owedMismatch = null
   following.answeredMatch = Math.max(following.answeredMatch, matchIndex)
   following.answeredRound = following.round
-  p.send({ _tag: "AppendResponse", ...envelope, matchIndex, mismatch })
+  const response: AppendResponse = { _tag: "AppendResponse", ...envelope, matchIndex, mismatch }
+  p.send(mismatch !== null && p.log.isIncomplete ? { ...response, forgot: true } : response)
 }

@@ -12,7 +12,7 @@
  */
 import { assert } from "../base/Assert.ts"
 import { ByteMarks } from "./ByteMarks.ts"
-import type { Configuration, Entry, Snapshot } from "./Entry.ts"
+import type { Configuration, Entry, EntryId, Snapshot } from "./Entry.ts"
 
 /** What an entry costs beside its payload, so that empty ones are bounded too. */
 export const ENTRY_OVERHEAD_BYTES = 32
@@ -48,6 +48,8 @@ export class RaftLog {
   #appliedBytes = 0
   #snapshotBytes = 0
   readonly #marks = new ByteMarks()
+  /** An entry that this directory acknowledged and then lost, as a leader has proven. Elections treat the log as if it had the entry. */
+  forgotten: EntryId | undefined = undefined
 
   constructor(snapshot: SnapshotPoint) {
     this.#snapshot = snapshot
@@ -111,8 +113,19 @@ export class RaftLog {
     return next - 1 >= this.#floor && next >= this.#cacheFirst && next <= this.#lastIndex + 1
   }
 
+  /** The log has not regained what it has forgotten. */
+  get isIncomplete(): boolean {
+    return this.#isBeforeForgotten(this.#lastIndex, this.#lastTerm)
+  }
+
+  #isBeforeForgotten(index: number, term: number): boolean {
+    const { forgotten } = this
+    return forgotten !== undefined && (term < forgotten.term || (term === forgotten.term && index < forgotten.index))
+  }
+
   /** Raft section 5.4.1: the later last term wins, then the longer log. */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
+    if (this.#isBeforeForgotten(lastIndex, lastTerm)) return false
     return lastTerm > this.#lastTerm || (lastTerm === this.#lastTerm && lastIndex >= this.#lastIndex)
   }
 

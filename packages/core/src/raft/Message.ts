@@ -6,7 +6,7 @@
  * term. A `round` numbers the leader's broadcasts within its term and is echoed: an answer proves that its sender still
  * followed this leader *after* that round was sent, which is what check-quorum, ReadIndex and the lease count.
  */
-import type { Configuration, Entry, Member } from "./Entry.ts"
+import type { Configuration, Entry, EntryId, Member } from "./Entry.ts"
 
 interface Envelope {
   readonly from: Member
@@ -48,6 +48,11 @@ export interface Append extends Envelope {
   /** The leader's commit index. */
   readonly commit: number
   readonly round: number
+  /**
+   * The last entry that the receiver's directory acknowledged in this term; sent while the leader is not sure of the receiver's log.
+   * Only a later term can truncate that entry, so a log without it went back in time, however late this message arrives.
+   */
+  readonly acknowledged?: EntryId
 }
 
 export interface AppendResponse extends Envelope {
@@ -57,6 +62,8 @@ export interface AppendResponse extends Envelope {
   readonly matchIndex: number
   /** Set when the entry at `previousIndex` did not match: the largest term <= previousTerm held here and where it ends. */
   readonly mismatch: { readonly previousIndex: number; readonly hintTerm: number; readonly hintIndex: number } | null
+  /** With a mismatch: the log lacks the entry in `Append.acknowledged`, so the leader must lower the match index. */
+  readonly forgot?: boolean
 }
 
 /** Part of a snapshot. Chunks of one snapshot go out in order, a bounded number in flight. */

@@ -137,6 +137,7 @@ export class Participant {
    * that nobody else can win (dissertation 4.2.2, figure 4.6). It counts votes by the new configuration, its own not among them.
    */
   get mayCampaign(): boolean {
+    if (this.log.isIncomplete) return false
     if (this.isVoter) return true
     return this.membership.fromIndex > this.log.commitIndex && this.membership.wasVoter(this.self)
   }

@@ -8,7 +8,7 @@
  * Owned by the leadership, gone with it. Knows nothing of logs or messages.
  */
 import { assert } from "../base/Assert.ts"
-import type { Configuration, Member } from "./Entry.ts"
+import type { Configuration, EntryId, Member } from "./Entry.ts"
 
 /** A snapshot on its way to one peer. */
 export interface SnapshotSend {
@@ -35,6 +35,8 @@ export class Progress {
   /** Durable on the peer and checked against this leader in this term. Invariant: 0 <= match < next. */
   match = 0
   next: number
+  /** The highest `match` of this term. `match` is below it only while the peer regains entries that its directory has lost. */
+  acknowledged: EntryId | undefined = undefined
   /** An Append is out whose answer says where the logs agree. */
   probing = false
   /** The newest round of this leader that the peer answered. */

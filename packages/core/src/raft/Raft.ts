@@ -31,6 +31,7 @@
  * | snapshots (7, d. 5) | `SnapshotTransfer` (leader), `Following` and `SnapshotAssembly` (follower) |
  * | ReadIndex (d. 6.4), lease (d. 6.4.1, rule 28) | `ReadIndexing`, `Reads` |
  * | asynchronous persistence (d. 10.2.1), cut entries under way | `Persistence` |
+ * | a log that lost acknowledged entries | `Following.noticeForgotten`, `RaftLog.isIncomplete`, `Progress.acknowledged` |
  * | fates of proposals | `Proposals` |
  * | automatic bootstrap (rule 18) | `Bootstrap` |
  *
@@ -39,7 +40,7 @@
 import { assert } from "../base/Assert.ts"
 import type { Prng } from "../base/Prng.ts"
 import * as Election from "./Election.ts"
-import { type Configuration, type Entry, type Member, sameMember } from "./Entry.ts"
+import { type Configuration, type Entry, type EntryId, type Member, sameMember } from "./Entry.ts"
 import * as Following from "./Following.ts"
 import type { Leadership } from "./Leadership.ts"
 import { entryBytes } from "./Log.ts"
@@ -160,6 +161,10 @@ export class Raft {
   get leaderReady(): boolean {
     return this.#p.leaderReady
   }
+  /** An entry that this directory had acknowledged and then lost, if a leader has proven that to this process. */
+  get forgotten(): EntryId | undefined {
+    return this.#p.log.forgotten
+  }
   get memory(): RaftMemory {
     const p = this.#p
     let inflightBytes = 0
@@ -182,6 +187,12 @@ export class Raft {
   /** While it is cached. */
   entryAt(index: number): Entry | undefined {
     return this.#p.log.entryAt(index)
+  }
+
+  /** The first index at which a current leader's message proves that the two logs differ. Changes nothing. */
+  contradictedAt(message: Message): number | undefined {
+    const isOfLeader = message._tag === "Append" || message._tag === "SnapshotChunk"
+    return isOfLeader && sameMember(message.to, this.self) ? Following.contradictedAt(this.#p, message) : undefined
   }
 
   /** The configuration in force at `index`, which a snapshot up to there must carry; undefined before the newest snapshot. */
@@ -246,6 +257,7 @@ export class Raft {
       case "Append":
         // A leader is followed even before this node's configuration knows it (dissertation 4.1).
         if (message.term > p.term) Election.becomeFollower(p, message.term, message.from)
+        Following.noticeForgotten(p, message)
         return Following.onAppend(p, message)
       case "SnapshotChunk":
         if (message.term > p.term) Election.becomeFollower(p, message.term, message.from)

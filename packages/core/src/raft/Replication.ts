@@ -9,7 +9,7 @@ import { becomeFollower } from "./Election.ts"
 import type { Entry } from "./Entry.ts"
 import type { Leadership } from "./Leadership.ts"
 import { entryBytes } from "./Log.ts"
-import type { AppendResponse, SnapshotResponse } from "./Message.ts"
+import type { Append, AppendResponse, SnapshotResponse } from "./Message.ts"
 import type { Participant } from "./Participant.ts"
 import type { Progress } from "./Progress.ts"
 import { answerConfirmed, attachReads, readsWantRound } from "./ReadIndexing.ts"
@@ -99,7 +99,26 @@ function sendAppend(p: Participant, leadership: Leadership, peer: Progress, entr
   if (commit > peer.commitSent) peer.commitSent = commit
   const round = leadership.round
   const { self: from, term } = p
-  p.send({ _tag: "Append", from, to: peer.member, term, previousIndex, previousTerm, entries, commit, round })
+  const append: Append = {
+    _tag: "Append",
+    from,
+    to: peer.member,
+    term,
+    previousIndex,
+    previousTerm,
+    entries,
+    commit,
+    round
+  }
+  const { acknowledged } = peer
+  const isInDoubt = acknowledged !== undefined && (peer.state !== "replicate" || peer.match < acknowledged.index)
+  p.send(isInDoubt ? { ...append, acknowledged } : append)
+}
+
+function noteAcknowledged(p: Participant, peer: Progress): void {
+  const term = p.log.termAt(peer.match)
+  if (term !== undefined && peer.match > (peer.acknowledged?.index ?? 0))
+    peer.acknowledged = { index: peer.match, term }
 }
 
 /** The peer that a message of this term comes from; undefined for strangers, whose answers count for nothing (rule 18). */
@@ -117,7 +136,10 @@ export function onAppendResponse(p: Participant, m: AppendResponse): void {
   const peer = answering(p, m)
   if (peer === undefined) return
   assert(m.matchIndex <= p.log.lastIndex, "a peer must not hold more of this leader's log than the leader")
+  // A late copy of this response costs a probe: counting less is always safe.
+  if (m.forgot === true) peer.match = Math.min(peer.match, m.matchIndex)
   const moved = peer.matched(m.matchIndex)
+  noteAcknowledged(p, peer)
   if (m.mismatch !== null) onMismatch(p, peer, m.mismatch)
   else if (peer.state === "probe" && peer.match >= peer.next - 1) peer.becomeReplicate()
   // Within reach of the cache, by its snapshot or by appends that raced it: whatever is still on the way is not needed.
@@ -139,6 +161,7 @@ export function onSnapshotResponse(p: Participant, m: SnapshotResponse): void {
   if (peer === undefined) return
   const before = peer.match
   if (onChunkAnswered(p, peer, m)) peer.becomeReplicate()
+  noteAcknowledged(p, peer)
   if (peer.match > before) commitByQuorum(p)
 }
 
