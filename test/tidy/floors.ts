@@ -161,6 +161,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/client/kafka/KafkaClient.ts", "the pause between two attempts"],
   ["packages/server/src/client/kafka/Connection.ts", "the deadline of an answer"],
   ["packages/server/src/io/CodecThread.ts", "the end of a thread that nobody needs"],
+  ["packages/server/src/admin/otlp/Collector.ts", "the pause before a request is retried"],
   ["packages/server/src/admin/otlp/Otlp.ts", "the period in which metrics and traces are sent"],
   ["packages/server/src/io/HttpPort.ts", "how long a peer may leave an answer unread"],
   ["packages/server/src/io/NetClient.ts", "the deadline of a connect"],

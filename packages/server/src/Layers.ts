@@ -274,10 +274,10 @@ const layerOpenDoor = (door: Door) =>
   )
 
 /** What it needs is loaded only where a collector is configured. */
-const layerOtlp = ({ otlpUrl }: NodeConfigShape) =>
-  otlpUrl === undefined
+const layerOtlp = ({ otlp }: NodeConfigShape) =>
+  otlp === undefined
     ? Layer.empty
-    : Layer.unwrap(Effect.promise(async () => (await import("./admin/otlp/Otlp.ts")).layerOtlp(otlpUrl)))
+    : Layer.unwrap(Effect.promise(async () => (await import("./admin/otlp/Otlp.ts")).layerOtlp(otlp)))
 
 /** What is different with and without peers. */
 export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR> {

@@ -105,7 +105,11 @@ function readPeers(text: string, where: string): ReadonlyArray<PeerSetting> {
 function readUrl(text: string, where: string): string {
   const url = URL.parse(text.trim())
   if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "" || url.hash !== "") {
-    throw wrong(where, text, "it begins with http:// or https:// and a host: http://127.0.0.1:4318")
+    throw wrong(
+      where,
+      text.replace(/^(\w+:\/\/)?.*@/s, "$1(hidden)@").replace(/\?.*/s, "?(hidden)"),
+      "it begins with http:// or https:// and a host: http://127.0.0.1:4318"
+    )
   }
   return url.href.replace(/\/+$/, "")
 }

@@ -14,6 +14,7 @@ import { adminOf } from "./AdminChecks.ts"
 import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret } from "./BrokerSettings.ts"
 import { fileText } from "./FileText.ts"
 import { checkListeners } from "./ListenerChecks.ts"
+import { applyOtelVariables } from "./OtelVariables.ts"
 import { checkPeers, secretOf } from "./PeerChecks.ts"
 import { areProperties } from "./Properties.ts"
 import { applyKafkaProperties, propertiesOfFile } from "./ServerProperties.ts"
@@ -49,6 +50,7 @@ export function settle(input: SourceInput): Settled {
   if (path !== undefined) applyFile(path, readFile(atHome(path, input.env), input), settling)
   applyEnvironment(input.env, settling)
   applyFlags(input.flags, settling)
+  applyOtelVariables(input.env, settling)
   const { clusterSecretFile, adminHost, adminPort, adminKeyFile, ...settled } = settling.draft
   if (settled.dataDir !== undefined) settled.dataDir = atHome(settled.dataDir, input.env)
   const secretPath = clusterSecretFile === undefined ? undefined : atHome(clusterSecretFile, input.env)

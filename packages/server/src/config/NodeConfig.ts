@@ -15,6 +15,7 @@ import * as Layer from "effect/Layer"
 import * as Result from "effect/Result"
 import { type Advertised, type ListenerSetting, listenersOf } from "./Listeners.ts"
 import { defaultNodeConfig, type LogFormat, type LogLevel } from "./NodeDefaults.ts"
+import type { OtlpSettings } from "./OtlpSettings.ts"
 
 export type { Advertised, ListenerSetting } from "./Listeners.ts"
 export {
@@ -94,7 +95,9 @@ interface NodeSettings {
   readonly admin?: AdminSetting | "off" | undefined
   /** Only in a cluster that is there to be tried out and broken. */
   readonly dev?: DevCluster | undefined
-  /** A collector of OpenTelemetry that takes metrics and traces over HTTP; absent: none are sent. */
+  /** Where metrics and traces are exported; absent: nowhere. */
+  readonly otlp?: OtlpSettings | undefined
+  /** `--otlp-url` as it is shown, without credentials. The node goes by `otlp`. */
   readonly otlpUrl?: string | undefined
   /** The share of all requests that it gets as traces, from 0 (absent) to 1. */
   readonly otlpSample?: number | undefined

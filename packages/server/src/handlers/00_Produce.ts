@@ -473,7 +473,8 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
       0,
       last === undefined ? -1 : last.stream,
       last === undefined ? -1 : last.endOffset,
-      last === undefined ? -1 : last.address
+      last === undefined ? -1 : last.address,
+      this.#topics
     )
     measures.answered(ProduceApi.key, doneMicros - this.#request.receivedAtMicros)
     measures.refused(ProduceApi.key, this.#failed)

@@ -54,6 +54,16 @@ export interface Recorded extends Extra {
   readonly row: Float64Array
 }
 
+/** The partitions of a Produce request, as in its response. A row has room for only one of them. */
+export type Produced = ReadonlyArray<{
+  readonly name?: string | undefined
+  readonly topicId?: string | undefined
+  readonly partitionResponses: ReadonlyArray<{
+    readonly index?: number | undefined
+    readonly baseOffset?: number | undefined
+  }>
+}>
+
 /** In the fourth column of all that are neither Produce nor Fetch. */
 export const AskedOf = { nobody: 0, metadata: 1, coordinator: 2 } as const
 export type AskedOf = (typeof AskedOf)[keyof typeof AskedOf]
@@ -72,7 +82,7 @@ export class Recorder {
   readonly #replicatedHour = new Hour<Extra>()
   #durableReplicated = 0
   readonly #acknowledged = new Ring(ACKNOWLEDGED, ACK_COLUMNS)
-  #listeners: ReadonlyArray<() => void> = []
+  #listeners: ReadonlyArray<(produced?: Produced) => void> = []
   /** Told of each row that took longer than its API should. */
   onSlow: ((recorded: Recorded, micros: number) => void) | undefined
   slowMicros = Number.POSITIVE_INFINITY
@@ -96,7 +106,8 @@ export class Recorder {
     waitedMicros: number,
     stream: number,
     endOffset: number,
-    address: number
+    address: number,
+    produced?: Produced
   ): void {
     if (!this.on) return
     const ring = this.#requests
@@ -129,7 +140,7 @@ export class Recorder {
     if (errorCode !== 0 || answeredMicros >= this.#minuteEnd || micros > this.#slowEnough[apiKey & KEY_MASK]!) {
       this.#offer(at, apiKey & KEY_MASK, micros, answeredMicros)
     }
-    if (this.#listeners.length > 0) for (const listener of this.#listeners) listener()
+    if (this.#listeners.length > 0) for (const listener of this.#listeners) listener(produced)
   }
 
   #offer(at: number, key: number, micros: number, nowMicros: number): void {
@@ -295,7 +306,7 @@ export class Recorder {
   }
 
   /** Calls back with each request until the returned function is called. */
-  listen(listener: () => void): () => void {
+  listen(listener: (produced?: Produced) => void): () => void {
     this.#listeners = [...this.#listeners, listener]
     return () => {
       this.#listeners = this.#listeners.filter((other) => other !== listener)

@@ -1,48 +1,61 @@
 /**
- * The requests whose records carry a `traceparent`: somebody follows these, so each of them is exported, whatever else is left out.
+ * The Produce requests whose records carry a sampled `traceparent`. A request is exported once into each trace that it carries.
  *
- * Looked for when a request is answered, while its records are still in memory, and only where there is a collector.
+ * The search runs when a request completes, while its records are still in memory, and only if traces are exported.
  */
-import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
-import type { Recorded, Recorder } from "../../observe/Recorder.ts"
-import { At } from "../../observe/Rows.ts"
+import type { Produced, Recorded, Recorder } from "../../observe/Recorder.ts"
 import type { Partition } from "../../replication/Partition.ts"
-import { traceparentOf } from "../traces/Traceparent.ts"
+import type { Partitions } from "../../replication/Partitions.ts"
+import { SEARCHED_BYTES_MAX, visitTraceparents } from "../traces/Traceparent.ts"
 
-/** Between two deliveries. What comes beyond that is left to the sample. */
-const KEPT_MAX = 1_000
+/** Per export. */
+export const CARRIED_MAX = 1_000
 
 export interface CarriedRequest {
   readonly recorded: Recorded
   readonly traceparent: string
+  /** Where the record with that header was written. */
+  readonly partition: Partition
 }
 
 export interface Carried {
-  /** Those since the last time. */
-  readonly take: () => ReadonlyArray<CarriedRequest>
+  /** What was found since the last call. `overflowed`: there were more than `CARRIED_MAX`. */
+  readonly take: () => { readonly found: ReadonlyArray<CarriedRequest>; readonly overflowed: boolean }
   readonly stop: () => void
 }
 
-export const carriedBy = (recorder: Recorder, partitionOf: (stream: number) => Partition | undefined): Carried => {
+export const carriedBy = (recorder: Recorder, partitions: Partitions["Service"]): Carried => {
   let found: Array<CarriedRequest> = []
-  /** To look through all partitions for each request would take longer than the request. */
-  let partitions = new Map<number, Partition | undefined>()
-  const stop = recorder.listen(() => {
-    const [recorded] = recorder.last(1)
-    if (recorded === undefined || recorded.row[At.apiKey] !== ProduceApi.key || found.length === KEPT_MAX) return
-    const stream = recorded.row[At.stream]!
-    if (stream < 0) return
-    if (!partitions.has(stream)) partitions.set(stream, partitionOf(stream))
-    const partition = partitions.get(stream)
-    const traceparent = partition === undefined ? null : traceparentOf(partition, recorded.row[At.endOffset]!)
-    if (traceparent !== null) found.push({ recorded, traceparent })
-  })
+  let overflowed = false
+  const search = (produced: Produced): void => {
+    const budget = { bytes: SEARCHED_BYTES_MAX }
+    const traceIds = new Set<string>()
+    let recorded: Recorded | undefined
+    for (const { name, topicId, partitionResponses } of produced) {
+      for (const { index = -1, baseOffset = -1 } of partitionResponses) {
+        if (overflowed || baseOffset < 0) continue
+        const partition = name ? partitions.serving(name, index) : partitions.servingById(topicId!, index)
+        if (typeof partition === "number") continue
+        visitTraceparents(partition, baseOffset, budget, (traceparent, { traceId, sampled }) => {
+          if (!sampled || traceIds.has(traceId)) return true
+          overflowed = found.length === CARRIED_MAX
+          if (overflowed) return false
+          traceIds.add(traceId)
+          recorded ??= recorder.last(1)[0]!
+          found.push({ recorded, traceparent, partition })
+          return true
+        })
+      }
+    }
+  }
   return {
-    stop,
+    stop: recorder.listen((produced) => {
+      if (produced !== undefined) search(produced)
+    }),
     take: () => {
-      const taken = found
+      const taken = { found, overflowed }
       found = []
-      partitions = new Map()
+      overflowed = false
       return taken
     }
   }

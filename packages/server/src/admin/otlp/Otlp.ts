@@ -1,146 +1,139 @@
 /**
- * Sends metrics and traces to a collector of OpenTelemetry, where one is configured.
+ * Exports metrics and traces to an OpenTelemetry collector, one supervised fiber per signal.
  *
- * Every `PERIOD_MS` all metrics leave, and of the requests since the last time those that carry a `traceparent`, a sampled share, and the slowest, the
- * failed and the newest, so many of each at most: what it sends does not grow with the load. Batches, retries and the last delivery at the end are the exporter's of
- * Effect; while no collector listens, what would have been sent is dropped.
+ * Each period sends all metrics and a bounded number of requests: those that carry a sampled `traceparent`, a random sample, and the
+ * slowest, the failed and the newest. There is no queue: a fiber builds its next export when the last one has been sent or dropped.
  */
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { Duration, Effect, Layer, References } from "effect"
-import { FetchHttpClient, HttpClient } from "effect/http"
-import { OtlpExporter, OtlpResource, OtlpSerialization } from "effect/observability"
+import { Clock, Effect, Layer, type Scope } from "effect"
+import { FetchHttpClient } from "effect/http"
+import { OtlpResource, OtlpSerialization } from "effect/observability"
 import { supervise } from "../../actor/Supervisor.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
+import type { OtlpSettings, OtlpTarget } from "../../config/OtlpSettings.ts"
 import { VERSION } from "../../config/Version.ts"
-import { reasonOf } from "../../io/Thrown.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { AdminPort } from "../../network/AdminPort.ts"
 import { FlightRecorder } from "../../observe/Recorder.ts"
+import { Partitions } from "../../replication/Partitions.ts"
 import { metricsPage } from "../metrics/Metrics.ts"
 import { traceHandlers, traceMaker } from "../traces/TraceHandlers.ts"
-import { carriedBy } from "./Carried.ts"
-import { type OtlpMetric, otlpMetricOf } from "./OtlpMetrics.ts"
-import { nanosOf, type OtlpSpan, otlpSpansOf } from "./OtlpTraces.ts"
+import { CARRIED_MAX, carriedBy } from "./Carried.ts"
+import { makeCollector, makeWarner } from "./Collector.ts"
+import { otlpMetricOf } from "./OtlpMetrics.ts"
+import { nanosOf, otlpSpansOf } from "./OtlpTraces.ts"
 import { sampleOf } from "./Sample.ts"
 
-const PERIOD_MS = 5_000
 const TRACES_MAX = 50
 const ORDERS = ["slowest", "failed", "last"] as const
 const SPANS_A_REQUEST = 500
-const LAST_DELIVERY_MS = 1_000
 const SCOPE = { name: "chronik-effect", version: VERSION }
 
-/** What lies at the bottom: `fetch failed` says nothing. */
-const rootOf = (error: unknown): unknown => {
-  let root = error
-  while (root instanceof Object && "cause" in root && root.cause !== undefined) root = root.cause
-  return root
-}
-
-/** Says once in a row that the collector is away, and when it is back: the exporter would give a stack each minute. */
-const toldOf = Effect.fnUntraced(function* (url: string) {
-  const client = yield* HttpClient.HttpClient
-  const say = Effect.runForkWith(yield* Effect.context<never>())
-  let isAway = false
-  const turn = (away: boolean, line: Effect.Effect<void>) =>
-    Effect.sync(() => {
-      if (away !== isAway) say(line)
-      isAway = away
-    })
-  return client.pipe(
-    HttpClient.filterStatusOk,
-    HttpClient.tapError((error) =>
-      turn(
-        true,
-        Effect.logWarning(
-          `The collector at ${url} takes no metrics and traces (${reasonOf(rootOf(error))}). They are dropped, and it is tried again each minute.`
-        )
-      )
-    ),
-    HttpClient.tap(() => turn(false, Effect.logInfo(`The collector at ${url} takes metrics and traces again.`)))
-  )
-})
-
-const makeExporters = Effect.fnUntraced(function* (url: string) {
+const resourceOf = Effect.fnUntraced(function* (given: OtlpSettings["resource"]) {
   const { nodeId } = yield* NodeConfig
   const { image } = yield* MetadataStore
-  const serialization = yield* OtlpSerialization.OtlpSerialization
-  const resource = OtlpResource.make({
-    serviceName: SCOPE.name,
-    serviceVersion: VERSION,
-    attributes: { "service.instance.id": `${image().clusterId}/${nodeId}`, "chronik.node": nodeId }
+  return OtlpResource.make({
+    attributes: {
+      "service.name": SCOPE.name,
+      "service.version": VERSION,
+      "service.instance.id": `${image().clusterId}/${nodeId}`,
+      "chronik.node": nodeId,
+      ...given
+    }
   })
-  const common = { headers: undefined, exportInterval: PERIOD_MS, shutdownTimeout: LAST_DELIVERY_MS }
-  const spans = yield* OtlpExporter.make({
-    ...common,
-    url: `${url}/v1/traces`,
-    label: "traces",
-    maxBatchSize: SPANS_A_REQUEST,
-    body: (batch: Array<OtlpSpan>) => [
-      serialization.traces({ resourceSpans: [{ resource, scopeSpans: [{ scope: SCOPE, spans: batch }] }] }),
-      Effect.void
-    ]
-  })
-  const metrics = yield* OtlpExporter.make({
-    ...common,
-    url: `${url}/v1/metrics`,
-    label: "metrics",
-    maxBatchSize: "disabled",
-    // Where the last ones could not leave yet, the newest say all.
-    body: (batches: Array<Array<OtlpMetric>>) => [
-      serialization.metrics({
-        resourceMetrics: [{ resource, scopeMetrics: [{ scope: SCOPE, metrics: batches.at(-1)! }] }]
-      }),
-      Effect.void
-    ]
-  })
-  return { spans, metrics }
 })
 
-const report = Effect.fnUntraced(function* (url: string) {
-  const { spans, metrics } = yield* makeExporters(url).pipe(
-    Effect.provideService(HttpClient.HttpClient, yield* toldOf(url)),
-    Effect.provideService(References.MinimumLogLevel, "None")
-  )
+const untilStopped = <A extends { readonly stop: () => void }>(start: () => A): Effect.Effect<A, never, Scope.Scope> =>
+  Effect.acquireRelease(Effect.sync(start), ({ stop }) => Effect.sync(stop))
+
+/** Returns an effect that yields the traces since its last run. */
+const makeTraceSource = Effect.gen(function* () {
   const { Traces } = yield* traceHandlers
-  const { sources, tracesOf } = yield* traceMaker
+  const { tracesOf } = yield* traceMaker
   const recorder = yield* FlightRecorder
-  const carried = yield* Effect.acquireRelease(
-    Effect.sync(() => carriedBy(recorder, sources.partitionOf)),
-    ({ stop }) => Effect.sync(stop)
-  )
-  const startTimeUnixNano = nanosOf((yield* AdminPort).startedAtMs)
-  const clock = yield* Effect.clockWith(Effect.succeed)
-  let sentUntilMs = clock.currentTimeMillisUnsafe()
+  const partitions = yield* Partitions
   const { otlpSample = 0 } = yield* NodeConfig
-  const sample = yield* Effect.acquireRelease(
-    Effect.sync(() => sampleOf(recorder, otlpSample, new Prng(sentUntilMs))),
-    ({ stop }) => Effect.sync(stop)
-  )
-  while (true) {
-    yield* Effect.sleep(Duration.millis(PERIOD_MS))
-    const nowMs = clock.currentTimeMillisUnsafe()
-    const fresh = new Map<string, Trace>()
+  let takenUntilMs = yield* Clock.currentTimeMillis
+  const carried = yield* untilStopped(() => carriedBy(recorder, partitions))
+  const sample = yield* untilStopped(() => sampleOf(recorder, otlpSample, new Prng(takenUntilMs)))
+  const warn = makeWarner()
+  return Effect.gen(function* () {
+    const nowMs = yield* Clock.currentTimeMillis
+    const others = new Map<string, Trace>()
     for (const order of ORDERS) {
-      for (const trace of yield* Traces({ order, sinceMs: nowMs - sentUntilMs, limit: TRACES_MAX }))
-        fresh.set(trace.id, trace)
+      const traces = yield* Traces({ order, sinceMs: nowMs - takenUntilMs, limit: TRACES_MAX })
+      for (const trace of traces) others.set(trace.id, trace)
     }
-    const followed = carried.take()
-    for (const trace of yield* tracesOf(sample.take())) fresh.set(trace.id, trace)
-    const traces = yield* tracesOf(followed.map(({ recorded }) => recorded))
-    traces.forEach((trace, i) => void fresh.set(trace.id, { ...trace, traceparent: followed[i]!.traceparent }))
-    sentUntilMs = nowMs
-    for (const trace of fresh.values()) otlpSpansOf(trace).forEach(spans.push)
-    const moments = { startTimeUnixNano, timeUnixNano: nanosOf(nowMs) }
-    metrics.push((yield* metricsPage).families.map((family) => otlpMetricOf(family, moments)))
+    takenUntilMs = nowMs
+    for (const trace of yield* tracesOf(sample.take())) others.set(trace.id, trace)
+    const { found, overflowed } = carried.take()
+    if (overflowed) {
+      yield* warn(
+        `Records carried more than ${CARRIED_MAX} sampled traces between two exports, and the spans of the rest were dropped. Lower the producers' sampling rate or OTEL_BSP_SCHEDULE_DELAY.`
+      )
+    }
+    const followed = (yield* tracesOf(found.map(({ recorded }) => recorded))).map((trace, i): Trace => {
+      const { traceparent, partition } = found[i]!
+      return { ...trace, traceparent, topic: partition.topic, partition: partition.partition }
+    })
+    for (const { id } of followed) others.delete(id)
+    return [...followed, ...others.values()]
+  })
+})
+
+const exportTraces = Effect.fnUntraced(function* (target: OtlpTarget, attributes: OtlpSettings["resource"]) {
+  const { traces: encode } = yield* OtlpSerialization.OtlpSerialization
+  const collector = yield* makeCollector(target, "spans")
+  const resource = yield* resourceOf(attributes)
+  const takeTraces = yield* makeTraceSource
+  while (true) {
+    yield* Effect.sleep(target.periodMs)
+    const waiting = (yield* takeTraces).flatMap(otlpSpansOf)
+    while (waiting.length > 0) {
+      const spans = waiting.splice(0, SPANS_A_REQUEST)
+      const body = encode({ resourceSpans: [{ resource, scopeSpans: [{ scope: SCOPE, spans }] }] })
+      if (!(yield* collector.send(body, spans.length))) collector.drop(waiting.splice(0).length)
+    }
   }
 })
 
-export const layerOtlp = (url: string) =>
-  Layer.effectDiscard(
-    supervise(
-      { name: "otlp", part: "admin", restart: "always", waits: { time: "its next round" } },
-      Effect.scoped(report(url))
-    )
-  ).pipe(Layer.provide([FetchHttpClient.layer, OtlpSerialization.layerJson, OtlpExporter.layerFlusher]))
+const exportMetrics = Effect.fnUntraced(function* (target: OtlpTarget, attributes: OtlpSettings["resource"]) {
+  const { metrics: encode } = yield* OtlpSerialization.OtlpSerialization
+  const collector = yield* makeCollector(target, "data points")
+  const resource = yield* resourceOf(attributes)
+  const startTimeUnixNano = nanosOf((yield* AdminPort).startedAtMs)
+  while (true) {
+    yield* Effect.sleep(target.periodMs)
+    const moments = { startTimeUnixNano, timeUnixNano: nanosOf(yield* Clock.currentTimeMillis) }
+    const { families } = yield* metricsPage
+    const metrics = families.map((family) => otlpMetricOf(family, moments))
+    const body = encode({ resourceMetrics: [{ resource, scopeMetrics: [{ scope: SCOPE, metrics }] }] })
+    yield* collector.send(body, families.flatMap(({ samples }) => samples).length)
+  }
+})
+
+const layerSignal = <E, R>(
+  name: string,
+  target: OtlpTarget | undefined,
+  run: (target: OtlpTarget) => Effect.Effect<void, E, R>
+) =>
+  target === undefined
+    ? Layer.empty
+    : Layer.effectDiscard(
+        supervise(
+          { name, part: "admin", restart: "always", waits: { time: "its next export" } },
+          Effect.scoped(run(target))
+        )
+      ).pipe(
+        Layer.provide([
+          FetchHttpClient.layer,
+          target.protocol === "http/json" ? OtlpSerialization.layerJson : OtlpSerialization.layerProtobuf
+        ])
+      )
+
+export const layerOtlp = ({ traces, metrics, resource }: OtlpSettings) =>
+  Layer.merge(
+    layerSignal("otlp", traces, (target) => exportTraces(target, resource)),
+    layerSignal("otlp-metrics", metrics, (target) => exportMetrics(target, resource))
+  )

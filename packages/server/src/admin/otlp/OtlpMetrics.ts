@@ -8,10 +8,10 @@ export type OtlpMetric = ScopeMetrics["metrics"][number]
 /** Sums since the start, not since the last time. */
 const CUMULATIVE = 2
 
-/** As UCUM has it; counts have none. */
+/** As UCUM has it; counts have none. Prometheus appends `_ratio` to the name of a gauge whose unit is "1". */
 const unitOf = (name: string): string => {
   if (/_seconds(_total)?$/.test(name)) return "s"
-  return /_bytes(_total)?$/.test(name) ? "By" : "1"
+  return /_bytes(_total)?$/.test(name) ? "By" : ""
 }
 
 interface Moments {

@@ -1,18 +1,17 @@
 /**
  * Traces in the words of OpenTelemetry: the request is a span of a server, its stages are spans in it.
  *
- * A record that carried a `traceparent` puts its request into the trace of its producer.
+ * A record that carried a sampled `traceparent` puts its request into the trace of its producer.
  */
 import type { Trace, TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { OtlpResource, type OtlpTracer } from "effect/observability"
 import { nonce } from "../../io/Secret.ts"
+import { parseTraceparent } from "../traces/Traceparent.ts"
 
 export type OtlpSpan = OtlpTracer.ScopeSpan["spans"][number]
 
 const KIND = { internal: 1, server: 2 }
 const STATUS = { unset: 0, error: 2 } as const
-/** Version, trace, span and flags, as the W3C has it. */
-const TRACEPARENT = /^00-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}$/
 const SPAN_ID_BYTES = 8
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex")
@@ -27,13 +26,14 @@ const attributesOf = (values: Readonly<Record<string, unknown>>) =>
 const NOTHING_ELSE = { droppedAttributesCount: 0, events: [], droppedEventsCount: 0, links: [], droppedLinksCount: 0 }
 
 export function otlpSpansOf(trace: Trace): ReadonlyArray<OtlpSpan> {
-  const [, producers, parentSpanId] = TRACEPARENT.exec(trace.traceparent ?? "") ?? []
-  const traceId = producers ?? hex(nonce())
+  const context = parseTraceparent(trace.traceparent ?? "")
+  // The parent span of an unsampled trace is never exported, so the request becomes a trace of its own.
+  const parent = context?.sampled === true ? context : undefined
   const root: OtlpSpan = {
     ...NOTHING_ELSE,
-    traceId,
+    traceId: parent?.traceId ?? hex(nonce()),
     spanId: spanId(),
-    parentSpanId,
+    parentSpanId: parent?.parentSpanId,
     name: trace.topic === null ? trace.api : `${trace.api} ${trace.topic}`,
     kind: KIND.server,
     startTimeUnixNano: nanosOf(trace.atMs),

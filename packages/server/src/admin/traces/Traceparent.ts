@@ -1,30 +1,73 @@
 /**
- * The `traceparent` header that a producer's tracing put into its records, read back from the log: so it costs nothing while nobody looks.
+ * The `traceparent` headers that a producer's tracing put into its records. They are read back from the log, so they cost nothing
+ * until a trace is requested.
+ *
+ * @see https://www.w3.org/TR/trace-context/#traceparent-header
  */
 import { openRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "../../io/Compression.ts"
 import type { Partition } from "../../replication/Partition.ts"
 
-/** What a look may unfold. */
-const BYTES_MAX = 1024 * 1024
-const W3C = /^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$/
+/** The record bytes, after decompression, that are searched for one request. */
+export const SEARCHED_BYTES_MAX = 1024 * 1024
+/** Later versions may append fields; this bounds what is kept of them. */
+const HEADER_BYTES_MAX = 256
+const W3C = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-[\x21-\x7e]*)?$/
+const ZEROES = /^0+$/
 
-/** Of the first record that has one, in the batch that ends at `endOffset`; null too when that is no longer in memory. */
-export const traceparentOf = ({ store }: Partition, endOffset: number): string | null => {
-  if (endOffset > store.logEndOffset || endOffset <= store.logStartOffset) return null
-  const read = store.read(endOffset - 1, endOffset, 1, true)
+export interface TraceContext {
+  readonly traceId: string
+  readonly parentSpanId: string
+  /** False: the producer does not export this trace. */
+  readonly sampled: boolean
+}
+
+/** Undefined if the header is invalid. */
+export function parseTraceparent(text: string): TraceContext | undefined {
+  const [, version, traceId, parentSpanId, flags, more] = W3C.exec(text) ?? []
+  if (traceId === undefined || parentSpanId === undefined || flags === undefined) return undefined
+  if (version === "ff" || (version === "00" && more !== undefined)) return undefined
+  if (ZEROES.test(traceId) || ZEROES.test(parentSpanId)) return undefined
+  return { traceId, parentSpanId, sampled: (Number.parseInt(flags, 16) & 1) === 1 }
+}
+
+/**
+ * Calls `visit` with each valid header in the batch that holds `offset`, until it returns false. The search is charged to `budget`.
+ * A batch that exceeds the budget or is no longer in memory is skipped.
+ */
+export function visitTraceparents(
+  { store }: Partition,
+  offset: number,
+  budget: { bytes: number },
+  visit: (text: string, context: TraceContext) => boolean
+): void {
+  if (budget.bytes <= 0 || offset >= store.logEndOffset || offset < store.logStartOffset) return
+  const read = store.read(offset, store.logEndOffset, 1, true)
   try {
     const batch = read.slices[0]
-    if (batch === undefined || batch.length > BYTES_MAX) return null
-    const records = openRecords(batch, 0, decompress, BYTES_MAX)
-    if (!("next" in records)) return null
-    while (records.next()) {
-      const header = records.headers().find(({ key }) => key === "traceparent")
-      const text = header?.value == null ? "" : new TextDecoder().decode(header.value)
-      if (W3C.test(text)) return text
+    if (batch === undefined || batch.length > budget.bytes) return
+    const records = openRecords(batch, 0, decompress, budget.bytes)
+    budget.bytes -= "next" in records ? records.bytes.length : budget.bytes
+    while ("next" in records && records.next()) {
+      const value = records.headersCount === 0 ? null : records.headers().find(isTraceparent)?.value
+      if (value == null || value.length > HEADER_BYTES_MAX) continue
+      const text = new TextDecoder().decode(value)
+      const context = parseTraceparent(text)
+      if (context !== undefined && !visit(text, context)) return
     }
-    return null
   } finally {
     for (const lease of read.leases) lease.release()
   }
+}
+
+const isTraceparent = ({ key }: { readonly key: string }): boolean => key === "traceparent"
+
+/** The first valid header in the batch that ends at `endOffset`, or null. */
+export function traceparentOf(partition: Partition, endOffset: number): string | null {
+  let first: string | null = null
+  visitTraceparents(partition, endOffset - 1, { bytes: SEARCHED_BYTES_MAX }, (text) => {
+    first = text
+    return false
+  })
+  return first
 }

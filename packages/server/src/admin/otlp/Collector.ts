@@ -1,0 +1,125 @@
+/**
+ * Sends one signal to a collector, with the retries that OTLP/HTTP prescribes. Effect's exporter is not used: it retries every 5xx,
+ * discards the response and drops data without saying how much.
+ *
+ * @see https://opentelemetry.io/docs/specs/otlp/#otlphttp-response
+ */
+import { Clock, Duration, Effect, Result, Stream } from "effect"
+import { Headers, type HttpBody, HttpClient, HttpClientRequest, type HttpClientResponse } from "effect/http"
+import type { OtlpTarget } from "../../config/OtlpSettings.ts"
+import { reasonOf } from "../../io/Thrown.ts"
+import { rejectionOf } from "./PartialSuccess.ts"
+
+const RETRYABLE: ReadonlySet<number> = new Set([429, 502, 503, 504])
+const ATTEMPTS = 4
+const BACKOFF_MS = 1_000
+const RETRY_AFTER_MS_MAX = 300_000
+const RESPONSE_BYTES_MAX = 64 * 1024
+const WARNING_PERIOD_MS = 60_000
+
+interface Failure {
+  readonly reason: string
+  readonly retryable: boolean
+  readonly retryAfterMs?: number
+}
+
+export interface Collector {
+  /** Sends `count` items in one request. False: they were dropped, which has been logged. */
+  readonly send: (body: HttpBody.HttpBody, count: number) => Effect.Effect<boolean>
+  /** Counts items that were dropped without a request. */
+  readonly drop: (count: number) => void
+}
+
+/** Logs a warning, unless it has logged one in the last minute. */
+export const makeWarner = (): ((message: string) => Effect.Effect<void>) => {
+  let nextMs = Number.NEGATIVE_INFINITY
+  return Effect.fnUntraced(function* (message: string) {
+    const nowMs = yield* Clock.currentTimeMillis
+    if (nowMs < nextMs) return
+    nextMs = nowMs + WARNING_PERIOD_MS
+    yield* Effect.logWarning(message)
+  })
+}
+
+/** `fetch failed` explains nothing; its innermost cause does. */
+const rootOf = (error: unknown): unknown => {
+  let root = error
+  while (root instanceof Object && "cause" in root && root.cause !== undefined) root = root.cause
+  return root
+}
+
+/** The status has decided already: a body that is missing or breaks off only has nothing to add. */
+const bodyOf = (response: HttpClientResponse.HttpClientResponse): Effect.Effect<Uint8Array> => {
+  let bytes = 0
+  return response.stream.pipe(
+    Stream.takeUntil((chunk) => {
+      bytes += chunk.length
+      return bytes >= RESPONSE_BYTES_MAX
+    }),
+    Stream.mkUint8Array,
+    Effect.orElseSucceed(() => new Uint8Array(0))
+  )
+}
+
+const failureOf = ({ status, headers }: HttpClientResponse.HttpClientResponse, nowMs: number): Failure => {
+  const failure = { reason: `HTTP status ${status}`, retryable: RETRYABLE.has(status) }
+  const retryAfter = Headers.parseRetryAfter(headers["retry-after"] ?? "")
+  if (Result.isFailure(retryAfter)) return failure
+  const delayMs = Duration.toMillis(Headers.retryAfterDelay(retryAfter.success, nowMs))
+  return { ...failure, retryAfterMs: Math.min(delayMs, RETRY_AFTER_MS_MAX) }
+}
+
+/** `items` names what is sent, for the log. */
+export const makeCollector = Effect.fnUntraced(function* (target: OtlpTarget, items: "spans" | "data points") {
+  const client = yield* HttpClient.HttpClient
+  const warnOfRejection = makeWarner()
+  const who = `The collector at ${target.url}`
+  /** Since the last successful request. */
+  let dropped = 0
+
+  const post = (body: HttpBody.HttpBody): Effect.Effect<Failure | undefined> =>
+    Effect.gen(function* () {
+      const plain = HttpClientRequest.post(target.url, { headers: target.headers, body })
+      const response = yield* client.execute(target.gzip ? yield* HttpClientRequest.compressBody(plain, "gzip") : plain)
+      const bytes = yield* bodyOf(response)
+      if (response.status < 200 || response.status > 299) return failureOf(response, yield* Clock.currentTimeMillis)
+      const rejection = rejectionOf(bytes, response.headers["content-type"] ?? "")
+      if (rejection === undefined) return undefined
+      yield* warnOfRejection(`${who} rejected ${rejection.count} ${items}: ${JSON.stringify(rejection.message)}.`)
+      return undefined
+    }).pipe(
+      Effect.provideService(HttpClient.TracerPropagationEnabled, false),
+      Effect.catch((error) => Effect.succeed({ reason: reasonOf(rootOf(error)), retryable: true })),
+      Effect.timeoutOrElse({
+        duration: target.timeoutMs,
+        orElse: () => Effect.succeed({ reason: `no response within ${target.timeoutMs} ms`, retryable: true })
+      })
+    )
+
+  const send = Effect.fnUntraced(function* (body: HttpBody.HttpBody, count: number) {
+    let failure: Failure | undefined
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+      failure = yield* post(body)
+      if (failure?.retryable !== true) break
+      // Also after the last attempt: Retry-After applies to the next export too.
+      yield* Effect.sleep(failure.retryAfterMs ?? BACKOFF_MS * 2 ** attempt)
+    }
+    if (failure === undefined) {
+      if (dropped > 0) yield* Effect.logInfo(`${who} accepts ${items} again; ${dropped} were dropped.`)
+      dropped = 0
+      return true
+    }
+    if (dropped === 0) {
+      yield* Effect.logWarning(`${who} does not accept ${items} (${failure.reason}). They are dropped until it does.`)
+    }
+    dropped += count
+    return false
+  })
+  const collector: Collector = {
+    send,
+    drop: (count) => {
+      dropped += count
+    }
+  }
+  return collector
+})

@@ -1,0 +1,70 @@
+/** The `partial_success` of a collector's response: how many items it rejected and why. Traces and metrics have the same shape. */
+import { Option, Schema } from "effect"
+
+export interface Rejection {
+  readonly count: number
+  readonly message: string
+}
+
+const MESSAGE_LENGTH_MAX = 300
+
+/** JSON may write an int64 as a string. */
+const Count = Schema.optional(Schema.Union([Schema.Number, Schema.String]))
+const decodeJson = Schema.decodeUnknownOption(
+  Schema.fromJsonString(
+    Schema.Struct({
+      partialSuccess: Schema.Struct({
+        rejectedSpans: Count,
+        rejectedDataPoints: Count,
+        errorMessage: Schema.optional(Schema.String)
+      })
+    })
+  )
+)
+
+function ofJson(body: Uint8Array): Rejection {
+  const partial = Option.getOrUndefined(decodeJson(new TextDecoder().decode(body)))?.partialSuccess
+  return {
+    count: Number(partial?.rejectedSpans ?? partial?.rejectedDataPoints ?? 0),
+    message: partial?.errorMessage ?? ""
+  }
+}
+
+/** The varint and length-delimited fields of a protobuf message, by field number, up to the first field of another type. */
+function fieldsOf(bytes: Uint8Array): ReadonlyMap<number, number | Uint8Array> {
+  const fields = new Map<number, number | Uint8Array>()
+  let at = 0
+  const varint = (): number => {
+    let value = 0
+    for (let scale = 1; at < bytes.length && scale <= 2 ** 63; scale *= 128) {
+      const byte = bytes[at++]!
+      value += (byte & 0x7f) * scale
+      if (byte < 0x80) break
+    }
+    return value
+  }
+  while (at < bytes.length) {
+    const tag = varint()
+    if (tag % 8 !== 0 && tag % 8 !== 2) break
+    const value = varint()
+    fields.set(Math.floor(tag / 8), tag % 8 === 0 ? value : bytes.subarray(at, at + value))
+    if (tag % 8 === 2) at += value
+  }
+  return fields
+}
+
+function ofProtobuf(body: Uint8Array): Rejection {
+  const partial = fieldsOf(body).get(1)
+  const fields = fieldsOf(partial instanceof Uint8Array ? partial : new Uint8Array(0))
+  const [count, message] = [fields.get(1), fields.get(2)]
+  return {
+    count: typeof count === "number" ? count : 0,
+    message: message instanceof Uint8Array ? new TextDecoder().decode(message) : ""
+  }
+}
+
+/** Undefined if the collector accepted everything without a remark. */
+export function rejectionOf(body: Uint8Array, contentType: string): Rejection | undefined {
+  const { count, message } = contentType.includes("protobuf") ? ofProtobuf(body) : ofJson(body)
+  return count > 0 || message !== "" ? { count, message: message.slice(0, MESSAGE_LENGTH_MAX) } : undefined
+}

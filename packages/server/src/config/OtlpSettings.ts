@@ -1,0 +1,23 @@
+/** Where and how a node exports metrics and traces over OTLP/HTTP. */
+
+/** The destination of one signal. */
+export interface OtlpTarget {
+  /** Complete with its path, and without credentials: it appears in the log. */
+  readonly url: string
+  /** May hold credentials. Never logged or printed. */
+  readonly headers: Readonly<Record<string, string>>
+  readonly protocol: "http/json" | "http/protobuf"
+  readonly gzip: boolean
+  /** Of one HTTP request. */
+  readonly timeoutMs: number
+  /** The pause between two exports. */
+  readonly periodMs: number
+}
+
+export interface OtlpSettings {
+  /** Absent: this signal is not exported. */
+  readonly traces?: OtlpTarget | undefined
+  readonly metrics?: OtlpTarget | undefined
+  /** Resource attributes. They override the node's own, such as `service.name`. */
+  readonly resource: Readonly<Record<string, string>>
+}
