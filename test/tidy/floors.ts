@@ -165,6 +165,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/admin/otlp/Otlp.ts", "the period in which metrics and traces are sent"],
   ["packages/server/src/io/HttpPort.ts", "how long a peer may leave an answer unread"],
   ["packages/server/src/io/NetClient.ts", "the deadline of a connect"],
+  ["packages/server/src/io/NameCache.ts", "how long a connect waits for a slow name server"],
   ["packages/server/src/io/DirectoryLock.ts", "the pause before another attempt"],
   ["packages/server/src/storage/log/Removals.ts", "file.delete.delay.ms"],
   ["packages/server/src/io/Pulse.ts", "the timer that finds out how late the loop is"],

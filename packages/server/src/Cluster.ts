@@ -5,9 +5,11 @@
  * Loaded only where peers are configured: a node on its own needs none of it.
  */
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
+import { isMember, maySend } from "@chronik-effect/core/node/Membership.ts"
 import { asksFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { Deferred, Effect, Exit, Layer } from "effect"
 import { supervise } from "./actor/Supervisor.ts"
+import { serveTraces } from "./admin/traces/TraceTunnel.ts"
 import { NodeRefused, NodeRemoved, writeClusterFile } from "./cluster/ClusterFile.ts"
 import { ClusterHost } from "./cluster/ClusterHost.ts"
 import { Formation, SelfIdentity } from "./cluster/Formation.ts"
@@ -23,16 +25,18 @@ import { ControllerOrders } from "./metadata/ControllerOrders.ts"
 import { MetadataLog } from "./metadata/MetadataLog.ts"
 import { MetadataError } from "./metadata/MetadataState.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
+import { KafkaListener } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import { layerPeerSecurity, peersUseTls } from "./network/PeerSecurity.ts"
 import type { RunningNode } from "./observe/StartReport.ts"
 import * as PeerLinks from "./peer/PeerLinks.ts"
 import { PeerSwitch } from "./peer/PeerSwitch.ts"
-import { Peers } from "./peer/Peers.ts"
+import { Peers, PeerTunnels } from "./peer/Peers.ts"
 import { layerSevered } from "./peer/Severed.ts"
 import { BatchProposer } from "./replication/BatchProposer.ts"
 import * as Partitions from "./replication/Partitions.ts"
 import { start } from "./Standalone.ts"
+import { nodePrincipal } from "./security/NodeLogin.ts"
 
 /** The port for the others, and connections to each of them. */
 const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) => {
@@ -43,6 +47,7 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
         host: config.peerHost ?? config.host,
         port,
         secret: config.clusterSecret,
+        previousSecret: config.previousClusterSecret,
         identity: () => own.current
       })
     )
@@ -53,7 +58,7 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
   const { dev } = config
   return Reaching.pipe(
     Layer.provideMerge(PeerSwitch.layer),
-    Layer.provideMerge(dev === undefined ? Links : layerSevered(dev.isCut).pipe(Layer.provide(Links))),
+    Layer.provideMerge(dev === undefined ? Links : layerSevered(dev.isCut).pipe(Layer.provideMerge(Links))),
     Layer.provideMerge(SelfIdentity.layer(peers.map(({ node }) => node)))
   )
 }
@@ -86,6 +91,7 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
         const sender = incoming.senders.get(message.from.node)
         if (sender === undefined || !isOld(sender)) log.step(message)
       }
+      incoming.accepts = (from, message) => maySend({ image, configuration: log.configuration }, from, message)
       incoming.forwards = shared.receive
       for (const question of incoming.earlyQuestions.values()) log.step(question)
       incoming.earlyQuestions.clear()
@@ -190,11 +196,27 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
   ).pipe(Layer.provideMerge(Orders), Layer.provideMerge(layerTransactionPeers), Layer.provideMerge(NodeLife.layer))
 }
 
+/** What the other members may call over the peer port. */
+const TunnelServices = Layer.effectDiscard(
+  Effect.gen(function* () {
+    const { connectInside } = yield* KafkaListener
+    const { image } = yield* MetadataStore
+    const { quorum } = yield* MetadataLog
+    const traces = yield* serveTraces
+    const { serve } = yield* PeerTunnels
+    serve((from, kind, handlers) => {
+      if (!isMember({ image, configuration: () => quorum().configuration }, from)) return undefined
+      return kind === "kafka" ? connectInside(nodePrincipal(from), handlers) : traces(handlers)
+    })
+  })
+)
+
 /** A node among its peers under the configuration that is provided. */
 export const layerAmong = (config: NodeConfigShape, life: Life, ground?: Ground) => {
   const peers = config.peers ?? []
   const Registration = layerRegistration(config, life)
-  return layerNode(config, { Metadata: layerMetadata(config, peers), Replicas, Registration }, ground)
+  const Node = layerNode(config, { Metadata: layerMetadata(config, peers), Replicas, Registration }, ground)
+  return Layer.provideMerge(TunnelServices, Node)
 }
 
 /** A whole node of a cluster as a layer; it serves when the layer is built. */

@@ -4,6 +4,8 @@
  * All are nodes like any other, started by `serve` with the flags that an operator would write. What is special is only that
  * topics get a replica on each of up to three nodes unless they are told otherwise.
  */
+import { randomBytes } from "node:crypto"
+import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { CliFailure } from "../CliFailure.ts"
 import type { Answer, Order } from "./DevControl.ts"
@@ -44,6 +46,10 @@ export class DevCluster {
     const portOf = (node: number) => kafkaPort + node - 1
     const peers = ids.flatMap((node) => ["--peer", `${node}@127.0.0.1:${portOf(node) + PEER_PORT_DISTANCE}`])
     const configs = [`default.replication.factor=${Math.min(nodes, REPLICAS_MAX)}`, ...set]
+    // A new one for each run: all nodes start and end together.
+    const secretFile = join(directory, "cluster.secret")
+    rmSync(secretFile, { force: true })
+    writeFileSync(secretFile, randomBytes(32).toString("base64url"), { flag: "wx", mode: 0o600 })
     this.nodes = ids.map((node) => {
       const made: DevNode = new DevNode({
         node,
@@ -52,7 +58,7 @@ export class DevCluster {
         args: [
           ...["--node-id", String(node), "--kafka-port", String(portOf(node))],
           ...["--admin-port", String(adminPortOf(portOf(node)))],
-          ...["--data-dir", join(directory, `node-${node}`), ...peers],
+          ...["--data-dir", join(directory, `node-${node}`), "--cluster-secret-file", secretFile, ...peers],
           ...configs.flatMap((config) => ["--set", config.replaceAll(NODE, String(node))])
         ],
         terminal: {

@@ -1,26 +1,111 @@
 /** Settings of a cluster that only make sense together. */
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
+import { bindsEverywhere, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import * as Result from "effect/Result"
 import { usage } from "../CliFailure.ts"
+import { hasAuthorizer, restrictsClients } from "./Protection.ts"
+import type { Draft } from "./Setting.ts"
 
 export const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
 
-export function checkPeers({ peers, nodeId, host, clusterSecret }: NodeConfigValues): void {
-  if (peers === undefined) return
-  if (!peers.some(({ node }) => node === nodeId)) {
+/** The handshake shows a keyed hash to any caller, so a short secret can be guessed offline. */
+const SECRET_BYTES_MIN = 16
+const MAKE_SECRET = 'Create one with "openssl rand -base64 32".'
+
+/** Throws if the node must not start. Returns warnings. */
+export function checkPeers(values: NodeConfigValues): ReadonlyArray<string> {
+  const { peers, nodeId, peerHost = values.host } = values
+  if (peers === undefined) return []
+  const own = peers.find(({ node }) => node === nodeId)
+  if (own === undefined) {
     const given = peers.map(({ node }) => node).join(", ")
     throw usage(`This is node ${nodeId}, and --peer names ${given}: name every node of the cluster, this one included.`)
   }
-  const open = !LOOPBACK.test(host) || peers.some((peer) => !LOOPBACK.test(peer.host))
-  if (open && clusterSecret === undefined) {
+  const isExposed = !LOOPBACK.test(peerHost) || peers.some((peer) => !LOOPBACK.test(peer.host))
+  const warnings = values.clusterSecret === undefined ? withoutSecret(values, isExposed) : withSecret(values, isExposed)
+  if (!LOOPBACK.test(peerHost) || LOOPBACK.test(own.host)) return warnings
+  return [
+    ...warnings,
+    `The peer port listens on ${peerHost} only, but --peer names this node at ${own.host}. Pass --host 0.0.0.0 if the other nodes cannot connect.`
+  ]
+}
+
+function withoutSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyArray<string> {
+  if (values.previousClusterSecret !== undefined) {
+    throw usage("--previous-cluster-secret-file needs the new secret as well: pass it with --cluster-secret-file.")
+  }
+  if (values.peersWithoutSecret === true) {
+    if (hasAuthorizer(values) && !allowsAnonymousNodes(values)) {
+      throw usage(
+        `authorizer.class.name is set, but the controller listener asks for no password, so the peer port would bypass the ACLs. Give all nodes the same --cluster-secret-file (CHRONIK_CLUSTER_SECRET_FILE). ${MAKE_SECRET}`
+      )
+    }
+    return [
+      "The controller listener asks for no password: any process that can connect to it can act as a node. Keep that port private, or give all nodes the same --cluster-secret-file."
+    ]
+  }
+  if (isExposed) {
     throw usage(
       "Nodes that can be reached from other machines need a secret in common: give all of them the same --cluster-secret-file."
     )
   }
+  if (!restrictsClients(values)) return []
+  throw usage(
+    `This node authenticates or authorizes clients, and without a cluster secret any local process could bypass that on the peer port. Give all nodes the same --cluster-secret-file. ${MAKE_SECRET} If the cluster is running without a secret, restart each node with the secret and "--previous-cluster-secret-file none", then restart each node without that flag.`
+  )
+}
+
+/** Only then do Kafka's nodes form a cluster over a listener without authentication. */
+const allowsAnonymousNodes = ({ broker }: NodeConfigValues): boolean =>
+  (broker.get("super.users") ?? "").split(";").some((user) => user.trim() === "User:ANONYMOUS") ||
+  broker.get("allow.everyone.if.no.acl.found")?.trim().toLowerCase() === "true"
+
+function withSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyArray<string> {
+  const warnings: Array<string> = []
+  if (values.clusterSecret!.length < SECRET_BYTES_MIN) {
+    const sentence = `The cluster secret is shorter than ${SECRET_BYTES_MIN} characters and can be guessed. ${MAKE_SECRET} To replace it in a running cluster, restart each node with the new --cluster-secret-file and the old one as --previous-cluster-secret-file, then restart each node without the old one.`
+    if (isExposed && restrictsClients(values)) throw usage(sentence)
+    warnings.push(sentence)
+  }
+  if (values.previousClusterSecret !== undefined) {
+    const accepted = values.previousClusterSecret === "none" ? "peers without a secret" : "the previous secret"
+    warnings.push(
+      `The peer port still accepts ${accepted}. When all nodes have the new secret, restart each without --previous-cluster-secret-file.`
+    )
+  }
+  return warnings
+}
+
+/** A node with listeners of its own and no `--host` binds the peer port where the other nodes look for it. */
+export function peerHostOf(values: NodeConfigValues, draft: Pick<Draft, "host">): Pick<NodeConfigValues, "peerHost"> {
+  const own = values.peers?.find(({ node }) => node === values.nodeId)
+  const hasListeners = values.listeners !== undefined || values.broker.has("listeners")
+  if (own === undefined || values.peerHost !== undefined || draft.host !== undefined || !hasListeners) return {}
+  const listeners = Result.getOrElse(listenersOf(values, values.broker), () => [])
+  // In a container the name in --peer may be an address that this host does not have.
+  const wildcard = LOOPBACK.test(own.host) ? undefined : listeners.find(({ host }) => bindsEverywhere(host))
+  return { peerHost: wildcard?.host ?? (own.host === "localhost" ? values.host : own.host) }
+}
+
+/** Reads the files that the draft names. `read` resolves a path and returns the file's text. */
+export function secretsOf(
+  { clusterSecretFile: current, previousClusterSecretFile: previous }: Draft,
+  read: (path: string) => string
+): Pick<NodeConfigValues, "clusterSecret" | "previousClusterSecret"> {
+  const secretIn = (path: string) => secretOf(read(path), path)
+  return {
+    ...(current === undefined ? {} : { clusterSecret: secretIn(current) }),
+    ...(previous === undefined ? {} : { previousClusterSecret: previous === "none" ? previous : secretIn(previous) })
+  }
 }
 
 /** What the file holds, but for blanks around it. */
-export function secretOf(text: string, path: string): Uint8Array {
+function secretOf(text: string, path: string): Uint8Array {
   const secret = text.trim()
   if (secret === "") throw usage(`The file ${path} is empty: put the same random text into it on all nodes.`)
   return new TextEncoder().encode(secret)
 }
+
+/** A cluster secret from the password with which Kafka's nodes log in to each other. scrypt makes each guess expensive. */
+export const secretOfPassword = (password: string): Uint8Array =>
+  Uint8Array.from(process.getBuiltinModule("node:crypto").scryptSync(password, "chronik-effect cluster secret", 32))

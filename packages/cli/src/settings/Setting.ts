@@ -30,6 +30,7 @@ export type Draft = {
   readonly broker: Map<string, string>
   /** Read when all sources are put together. */
   clusterSecretFile?: string
+  previousClusterSecretFile?: string
   adminHost?: string
   adminPort?: number | "off"
   adminKeyFile?: string
@@ -243,10 +244,19 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "cluster-secret-file",
     value: "FILE",
-    doc: "What the nodes of a cluster prove to each other; needed beyond the loopback interface",
+    doc: "What the nodes of a cluster prove to each other; needed beyond loopback, with logins or with ACLs",
     show: ({ clusterSecret }) => (clusterSecret === undefined ? "" : "(hidden)"),
     read: (text, where, draft) => {
       draft.clusterSecretFile = readText(text, where, "a file")
+    }
+  },
+  {
+    name: "previous-cluster-secret-file",
+    value: "FILE",
+    doc: "Also accepted while the cluster changes its secret; none if the cluster had no secret",
+    show: ({ previousClusterSecret: secret }) => (secret instanceof Uint8Array ? "(hidden)" : (secret ?? "")),
+    read: (text, where, draft) => {
+      draft.previousClusterSecretFile = readText(text, where, "a file, or none")
     }
   },
   {

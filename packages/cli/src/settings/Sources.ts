@@ -15,7 +15,7 @@ import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret } from 
 import { fileText } from "./FileText.ts"
 import { checkListeners } from "./ListenerChecks.ts"
 import { applyOtelVariables } from "./OtelVariables.ts"
-import { checkPeers, secretOf } from "./PeerChecks.ts"
+import { checkPeers, peerHostOf, secretsOf } from "./PeerChecks.ts"
 import { areProperties } from "./Properties.ts"
 import { applyKafkaProperties, propertiesOfFile } from "./ServerProperties.ts"
 import { SETTINGS, type Setting, settingByName, variableOf } from "./Setting.ts"
@@ -51,16 +51,14 @@ export function settle(input: SourceInput): Settled {
   applyEnvironment(input.env, settling)
   applyFlags(input.flags, settling)
   applyOtelVariables(input.env, settling)
-  const { clusterSecretFile, adminHost, adminPort, adminKeyFile, ...settled } = settling.draft
+  const { clusterSecretFile, previousClusterSecretFile, adminHost, adminPort, adminKeyFile, ...settled } =
+    settling.draft
   if (settled.dataDir !== undefined) settled.dataDir = atHome(settled.dataDir, input.env)
-  const secretPath = clusterSecretFile === undefined ? undefined : atHome(clusterSecretFile, input.env)
-  const secret =
-    secretPath === undefined
-      ? {}
-      : { clusterSecret: secretOf(readFile(secretPath, input, "cluster secret"), secretPath) }
+  const secret = secretsOf(settling.draft, (file) => readFile(atHome(file, input.env), input, "cluster secret"))
   const admin = adminOf(settling.draft, (file) => readFile(atHome(file, input.env), input, "admin key"))
   const values = { ...defaultNodeConfig, ...settled, ...secret, ...(admin === undefined ? {} : { admin }) }
-  attempt(settling, () => checkPeers(values))
+  Object.assign(values, peerHostOf(values, settling.draft))
+  attempt(settling, () => void settling.warnings.push(...checkPeers(values)))
   checkListeners(values, settling)
   throwProblems(settling)
   return { values, warnings: settling.warnings, origins: settling.origins }

@@ -16,6 +16,11 @@ import { PEER_PROTOCOL_VERSION } from "./PeerRpcs.ts"
 /** What a connection carries: calls over `effect/rpc`, or the replicas' lane. */
 export type LinkKind = "calls" | "replicas"
 
+/** A connection in both directions to a service of the called node. Opened only to a node that claims `tunnels`. */
+export type TunnelKind = "kafka" | "traces"
+
+export type ConnectionKind = LinkKind | TunnelKind
+
 export interface PeerClaims {
   readonly version: number
   readonly node: number
@@ -30,16 +35,26 @@ export interface PeerClaims {
   readonly incarnation?: number | undefined
   /** The nodes that it waits for to begin a cluster, itself among them. No part of the proof either, for the same reason. */
   readonly founders?: ReadonlyArray<number> | undefined
+  /** It accepts connections of a `TunnelKind`. Older releases do not say it; it is not part of the proof. */
+  readonly tunnels?: boolean | undefined
 }
 
 export type HandshakeMessage =
-  | { readonly _tag: "Hello"; readonly kind: LinkKind; readonly to: number; readonly claims: PeerClaims }
-  | { readonly _tag: "Welcome"; readonly claims: PeerClaims; readonly proof: Uint8Array }
+  | { readonly _tag: "Hello"; readonly kind: ConnectionKind; readonly to: number; readonly claims: PeerClaims }
+  | {
+      readonly _tag: "Welcome"
+      readonly claims: PeerClaims
+      readonly proof: Uint8Array
+      /** While the cluster changes its secret, `proof` is by the previous one and this is by the new one. Older releases ignore it. */
+      readonly nextProof?: Uint8Array | undefined
+    }
   | { readonly _tag: "Proof"; readonly proof: Uint8Array }
   | { readonly _tag: "Accepted" }
   | { readonly _tag: "Refused"; readonly sentence: string }
 
-const KINDS: ReadonlyArray<LinkKind> = ["calls", "replicas"]
+const KINDS: ReadonlyArray<ConnectionKind> = ["calls", "replicas", "kafka", "traces"]
+/** Proven and unproven. In `Welcome`, `nextProof` follows them. */
+const CLAIM_FIELDS = 9
 const NONCE_BYTES_MIN = 16
 const SENTENCE_MAX = 500
 
@@ -52,8 +67,11 @@ const packClaims = ({ version, node, directoryId, clusterId, holdsMetadata, nonc
   nonce
 ]
 
-const packUnproven = ({ incarnation, founders }: PeerClaims) =>
-  founders === undefined ? [incarnation] : [incarnation, founders]
+const packUnproven = ({ incarnation, founders, tunnels }: PeerClaims) => [
+  incarnation ?? null,
+  founders ?? null,
+  tunnels ?? null
+]
 
 export const encodeHandshake = (message: HandshakeMessage): Uint8Array => {
   switch (message._tag) {
@@ -66,7 +84,13 @@ export const encodeHandshake = (message: HandshakeMessage): Uint8Array => {
         ...packUnproven(message.claims)
       ])
     case "Welcome":
-      return pack([2, message.proof, ...packClaims(message.claims), ...packUnproven(message.claims)])
+      return pack([
+        2,
+        message.proof,
+        ...packClaims(message.claims),
+        ...packUnproven(message.claims),
+        message.nextProof ?? null
+      ])
     case "Proof":
       return pack([3, message.proof])
     case "Accepted":
@@ -93,7 +117,8 @@ const claimsOf = ([
   holdsMetadata,
   nonce,
   incarnation = null,
-  founders = null
+  founders = null,
+  tunnels = null
 ]: ReadonlyArray<unknown>): PeerClaims => {
   const random = bytes(nonce)
   if (random.length < NONCE_BYTES_MIN) malformed()
@@ -105,7 +130,8 @@ const claimsOf = ([
     holdsMetadata: flag(holdsMetadata),
     nonce: random,
     ...(incarnation === null ? {} : { incarnation: int(incarnation) }),
-    ...(founders === null ? {} : { founders: Array.isArray(founders) ? founders.map(int) : malformed() })
+    ...(founders === null ? {} : { founders: Array.isArray(founders) ? founders.map(int) : malformed() }),
+    ...(tunnels === null ? {} : { tunnels: flag(tunnels) })
   }
 }
 
@@ -127,8 +153,11 @@ export const decodeHandshake = (encoded: Uint8Array): HandshakeMessage => {
         to: int(rest[1]),
         claims: claimsOf(rest.slice(2))
       }
-    case 2:
-      return { _tag: "Welcome", proof: bytes(rest[0]), claims: claimsOf(rest.slice(1)) }
+    case 2: {
+      const next = rest[1 + CLAIM_FIELDS]
+      const nextProof = next == null ? {} : { nextProof: bytes(next) }
+      return { _tag: "Welcome", proof: bytes(rest[0]), claims: claimsOf(rest.slice(1)), ...nextProof }
+    }
     case 3:
       return { _tag: "Proof", proof: bytes(rest[0]) }
     case 4:

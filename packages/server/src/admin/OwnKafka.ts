@@ -53,7 +53,7 @@ export const makeOwnKafka = Effect.gen(function* () {
     ...others,
     connect,
     // This node is asked without a way around the network, where clients may have to log in.
-    reach: (broker) => (broker.nodeId === nodeId ? { nodeId, host: HERE, port: listener.port } : broker)
+    reach: (broker) => (broker.nodeId === nodeId ? { nodeId, host: HERE, port: listener.port } : others.reach(broker))
   }).pipe(Effect.orDie)
   const client = yield* another
   const own = <A>(call: (client: KafkaClient) => Effect.Effect<A, ClientError>) =>

@@ -20,6 +20,7 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import { allBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataLog, type QuorumState } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import type { NodeAccess } from "../security/NodeClient.ts"
 import type { Handler } from "./Handler.ts"
 
 type PartitionAnswer = Partially<DescribeQuorumResponse["topics"][number]["partitions"][number]>
@@ -36,8 +37,15 @@ const LEADER_MS_MAX = 1_000
 export const make = Effect.gen(function* () {
   const log = yield* MetadataLog
   const store = yield* MetadataStore
-  const config = yield* NodeConfig
-  const { nodeId } = config
+  const { nodeId } = yield* NodeConfig
+  // Not needed by a start.
+  const context = yield* Effect.context<NodeConfig>()
+  const access = yield* Effect.cached(
+    Effect.flatMap(
+      Effect.promise(() => import("../security/NodeClient.ts")),
+      ({ makeNodeAccess }) => Effect.provideContext(makeNodeAccess, context)
+    )
+  )
   const clock = yield* Effect.clockWith(Effect.succeed)
   const answerHere = ({ topics }: DescribeQuorumRequest, apiVersion: number): Partially<DescribeQuorumResponse> => {
     const quorum = log.quorum()
@@ -63,24 +71,26 @@ export const make = Effect.gen(function* () {
       Effect.suspend(() => {
         const here = Effect.sync(() => answerHere(request, apiVersion))
         const leader = log.quorum().leader?.node
-        const address = allBrokerViews(store.image()).find((broker) => broker.nodeId === leader)?.endpoint
-        if (leader === nodeId || address === undefined || clientId === FORWARDER) return here
-        return askLeader(address, config, request, apiVersion).pipe(Effect.catch(() => here))
+        const broker = allBrokerViews(store.image()).find((broker) => broker.nodeId === leader)
+        if (leader === nodeId || broker === undefined || clientId === FORWARDER) return here
+        return askLeader({ nodeId: broker.nodeId, ...broker.endpoint }, access, request, apiVersion).pipe(
+          Effect.catch(() => here)
+        )
       })
   }
   return handler
 })
 
 const askLeader = Effect.fnUntraced(function* (
-  { host, port }: { readonly host: string; readonly port: number },
-  config: NodeConfig["Service"],
+  leader: Parameters<NodeAccess["reach"]>[0],
+  makeAccess: Effect.Effect<NodeAccess>,
   request: DescribeQuorumRequest,
   apiVersion: number
 ) {
   // Not needed by a start.
   const { connect } = yield* Effect.promise(() => import("../client/kafka/Connection.ts"))
-  const { makeNodeAccess } = yield* Effect.promise(() => import("../security/NodeClient.ts"))
-  const access = yield* Effect.provideService(makeNodeAccess, NodeConfig, config)
+  const { reach, ...access } = yield* makeAccess
+  const { host, port } = reach(leader)
   const connection = yield* connect({ host, port, clientId: FORWARDER, timeoutMs: LEADER_MS_MAX, ...access })
   return yield* connection.requestIn(DescribeQuorumApi, apiVersion, request)
 }, Effect.scoped)

@@ -1,18 +1,20 @@
 /**
  * One connection that a peer opened to this node: handshake, then its messages, until it ends.
  *
- * Nothing is answered here but the handshake and pings. Bytes that are no message end the connection and nothing else.
+ * Nothing is answered here but the handshake and pings, unless the connection is a tunnel. Bytes that are no message end the connection and nothing else.
  */
-import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
+import { type ConnectionKind, encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { NetSocket } from "../io/Net.ts"
+import type { ClientSocket } from "../io/NetClient.ts"
 import { Called, type Credentials, type Step } from "./PeerAuthentication.ts"
 import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
-import type { PeerIdentity } from "./Peers.ts"
+import type { PeerIdentity, TunnelService } from "./Peers.ts"
 
 export interface AcceptedEvents {
   /** Why this peer is not taken, though it has proved that it belongs here. */
   readonly refuses: (peer: PeerIdentity) => string | undefined
   readonly opened: (peer: PeerIdentity, kind: LinkKind) => void
+  readonly tunnel: TunnelService
   /** One message. May throw: the connection then ends with that reason. */
   readonly message: (peer: number, kind: LinkKind, bytes: Uint8Array, start: number, end: number) => void
   readonly drained: () => void
@@ -24,9 +26,12 @@ const PONG = frame(FrameType.Pong, [])
 
 export class PeerAccepted {
   peer: PeerIdentity | undefined
-  kind: LinkKind = "calls"
+  kind: ConnectionKind = "calls"
   /** Of the watch that ends silent connections: whether anything came since it last looked. */
   heard = true
+  /** The service at this end of a tunnel. */
+  #service: ClientSocket | undefined
+  #isRefused = false
   readonly #socket: NetSocket
   readonly #called: Called
   readonly #events: AcceptedEvents
@@ -40,8 +45,19 @@ export class PeerAccepted {
       target: this.#frames.target,
       onRead: (count) => this.#read(count),
       onEnd: () => socket.destroy(),
-      onClose: events.closed
+      onClose: () => {
+        this.#service?.close()
+        events.closed()
+      }
     })
+  }
+
+  get address(): string {
+    return this.#socket.remoteAddress
+  }
+
+  get isTunnel(): boolean {
+    return this.kind !== "calls" && this.kind !== "replicas"
   }
 
   close(): void {
@@ -49,7 +65,8 @@ export class PeerAccepted {
   }
 
   #read(count: number): boolean {
-    this.heard = true
+    // Only an authenticated peer extends its time by sending.
+    if (this.peer !== undefined) this.heard = true
     try {
       this.#frames.read(count)
     } catch (error) {
@@ -65,9 +82,13 @@ export class PeerAccepted {
   }
 
   #frame(type: number, bytes: Uint8Array, start: number, end: number): void {
+    if (this.#isRefused) return
     if (this.peer === undefined) return this.#handshake(bytes.slice(start, end))
-    if (type === FrameType.Ping) this.#socket.writeAll(PONG)
-    else if (type === FrameType.Payload) this.#events.message(this.peer.node, this.kind, bytes, start, end)
+    if (type === FrameType.Ping) return this.#socket.writeAll(PONG)
+    if (type !== FrameType.Payload) return
+    const { kind } = this
+    if (kind === "calls" || kind === "replicas") this.#events.message(this.peer.node, kind, bytes, start, end)
+    else this.#service?.write([bytes.slice(start, end)])
   }
 
   #handshake(bytes: Uint8Array): void {
@@ -75,18 +96,35 @@ export class PeerAccepted {
     const answer = step._tag === "Answer" ? step.message : step.answer
     if (answer !== undefined) this.#socket.writeAll(frame(FrameType.Handshake, [encodeHandshake(answer)]))
     if (step._tag === "Refused") {
+      this.#isRefused = true
       this.#events.warn(`A connection from ${this.#socket.remoteAddress} was refused. ${step.sentence}`)
       this.#socket.endWriting()
     } else if (step._tag === "Done") {
       this.#frames.maxBytes = FRAME_BYTES_MAX
       this.peer = step.peer
-      this.kind = this.#called.kind
-      this.#events.opened(step.peer, this.kind)
+      this.heard = true
+      const { kind } = this.#called
+      this.kind = kind
+      if (kind === "calls" || kind === "replicas") this.#events.opened(step.peer, kind)
     }
   }
 
   #judged(step: Step): Step {
-    const sentence = step._tag === "Done" ? this.#events.refuses(step.peer) : undefined
+    const sentence =
+      step._tag === "Done" ? (this.#events.refuses(step.peer) ?? this.#openService(step.peer)) : undefined
     return sentence === undefined ? step : { _tag: "Refused", sentence, answer: { _tag: "Refused", sentence } }
+  }
+
+  /** Connects a tunnel to its service, or says why not. */
+  #openService({ node }: PeerIdentity): string | undefined {
+    const { kind } = this.#called
+    if (kind === "calls" || kind === "replicas") return undefined
+    this.#service = this.#events.tunnel(node, kind, {
+      data: (bytes) => this.#socket.writeAll(frame(FrameType.Payload, [bytes])),
+      closed: () => this.#socket.endWriting()
+    })
+    return this.#service === undefined
+      ? `This node is starting, or does not know node ${node} as a member of the cluster yet.`
+      : undefined
   }
 }

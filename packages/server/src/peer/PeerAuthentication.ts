@@ -2,6 +2,7 @@
  * This node's side of the handshake, as caller and as called: what it claims, what it asks for, and why it refuses.
  */
 import {
+  type ConnectionKind,
   claimsWith,
   decodeHandshake,
   type HandshakeMessage,
@@ -18,7 +19,13 @@ export interface Credentials {
   readonly identity: () => PeerIdentity
   /** Undefined: peers that all listen on loopback need none. */
   readonly secret: Uint8Array | undefined
+  /** Also accepted while the cluster changes its secret, one node at a time. */
+  readonly previousSecret?: Uint8Array | "none" | undefined
 }
+
+/** The secrets that this node accepts, the previous one first. Undefined stands for no secret. */
+const secretsOf = ({ secret, previousSecret }: Credentials): ReadonlyArray<Uint8Array | undefined> =>
+  previousSecret === undefined ? [secret] : [previousSecret === "none" ? undefined : previousSecret, secret]
 
 const NO_PROOF = new Uint8Array(0)
 
@@ -35,7 +42,7 @@ const secretsDiffer = (self: PeerIdentity, peer: PeerClaims, has: boolean, peerH
   if (has === peerHas) {
     return `The cluster secrets of ${one} and ${other} differ: give all nodes the same --cluster-secret-file.`
   }
-  return `Only ${has ? one : other} has a cluster secret: give ${has ? other : one} the same --cluster-secret-file.`
+  return `Only ${has ? one : other} has a cluster secret: give ${has ? other : one} the same --cluster-secret-file. To add a secret to a running cluster, also pass --previous-cluster-secret-file none until every node has it.`
 }
 
 export type Step =
@@ -68,7 +75,7 @@ export class Caller {
     this.#to = to
   }
 
-  hello(kind: "calls" | "replicas"): HandshakeMessage {
+  hello(kind: ConnectionKind): HandshakeMessage {
     return { _tag: "Hello", kind, to: this.#to, claims: this.#claims }
   }
 
@@ -81,14 +88,20 @@ export class Caller {
       return done(this.#credentials, this.#peer, undefined)
     }
     if (message._tag !== "Welcome" || this.#peer !== undefined) return OUT_OF_TURN
-    const { claims, proof } = message
+    const { claims, proof, nextProof = proof } = message
     const sentence = misfit({ ...this.#self, version: PEER_PROTOCOL_VERSION }, claims, undefined)
     if (sentence !== undefined) return refuse(sentence)
-    if (!sameHash(proof, proofOf(secret, "called", this.#claims, claims))) {
+    const secrets = secretsOf(this.#credentials)
+    const shared = secrets.findLastIndex((one) => {
+      const expected = proofOf(one, "called", this.#claims, claims)
+      return sameHash(proof, expected) || sameHash(nextProof, expected)
+    })
+    if (shared < 0) {
       return refuse(secretsDiffer(this.#self, claims, secret !== undefined, proof.length > 0))
     }
     this.#peer = claims
-    return { _tag: "Answer", message: { _tag: "Proof", proof: proofOf(secret, "caller", this.#claims, claims) } }
+    const own = proofOf(secrets[shared], "caller", this.#claims, claims)
+    return { _tag: "Answer", message: { _tag: "Proof", proof: own } }
   }
 }
 
@@ -99,12 +112,12 @@ export class Called {
   readonly #claims: PeerClaims
   #peer: PeerClaims | undefined
   /** What the connection is for, once `Hello` has come. */
-  kind: "calls" | "replicas" = "calls"
+  kind: ConnectionKind = "calls"
 
   constructor(credentials: Credentials) {
     this.#credentials = credentials
     this.#self = credentials.identity()
-    this.#claims = claimsWith(this.#self, nonce())
+    this.#claims = { ...claimsWith(this.#self, nonce()), tunnels: true }
   }
 
   /** Throws a `ProtocolError` on bytes that are no handshake. */
@@ -112,17 +125,19 @@ export class Called {
     const message = decodeHandshake(bytes)
     const { secret } = this.#credentials
     if (message._tag === "Refused") return { _tag: "Refused", sentence: message.sentence, answer: undefined }
+    const secrets = secretsOf(this.#credentials)
     if (message._tag === "Hello" && this.#peer === undefined) {
       const { claims } = message
       const sentence = misfit({ ...this.#self, version: PEER_PROTOCOL_VERSION }, claims, message.to)
       if (sentence !== undefined) return refuse(sentence)
       this.#peer = claims
       this.kind = message.kind
-      const proof = proofOf(secret, "called", claims, this.#claims)
-      return { _tag: "Answer", message: { _tag: "Welcome", claims: this.#claims, proof } }
+      const [proof, nextProof] = secrets.map((one) => proofOf(one, "called", claims, this.#claims))
+      return { _tag: "Answer", message: { _tag: "Welcome", claims: this.#claims, proof: proof!, nextProof } }
     }
     if (message._tag !== "Proof" || this.#peer === undefined) return OUT_OF_TURN
-    if (!sameHash(message.proof, proofOf(secret, "caller", this.#peer, this.#claims))) {
+    const peer = this.#peer
+    if (!secrets.some((one) => sameHash(message.proof, proofOf(one, "caller", peer, this.#claims)))) {
       return refuse(secretsDiffer(this.#self, this.#peer, secret !== undefined, message.proof.length > 0))
     }
     return done(this.#credentials, this.#peer, { _tag: "Accepted" })

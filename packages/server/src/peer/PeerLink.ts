@@ -5,10 +5,11 @@
  * `unsentBytesMax` of memory that a peer does not read, further ones are dropped: a slow peer costs that much and no more. A
  * peer that answers no ping for `silenceMsMax` is taken for gone: a cut cable closes no connection.
  */
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { Deferred, Duration, Effect, Exit, Random } from "effect"
 import { NameCache } from "../io/NameCache.ts"
-import { type ClientSocket, connectSocket } from "../io/NetClient.ts"
+import { type ClientSocket, type ClientSocketHandlers, type ConnectFailed, connectSocket } from "../io/NetClient.ts"
 import type { Turn, Turnable } from "../io/Turn.ts"
 import { Caller, type Credentials, type Step } from "./PeerAuthentication.ts"
 import { FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
@@ -27,7 +28,7 @@ export interface LinkParts {
 }
 
 const CONNECT_MS_MAX = 1_000
-const HANDSHAKE_MS_MAX = 2_000
+export const HANDSHAKE_MS_MAX = 2_000
 const PING_MS = 1_000
 const SILENCE_MS_MAX = 3_000
 /** After a connection that stood: whether its peer's process has ended is seen by whether anything listens there. */
@@ -56,6 +57,16 @@ export class PeerLink implements Turnable {
 
   constructor(parts: LinkParts) {
     this.#parts = parts
+  }
+
+  get peer(): PeerAddress {
+    return this.#parts.peer
+  }
+
+  /** A new socket to the peer, before any handshake. */
+  connect(handlers: ClientSocketHandlers): Effect.Effect<ClientSocket, ConnectFailed> {
+    const { host, port } = this.#parts.peer
+    return connectSocket({ host, port, timeoutMs: CONNECT_MS_MAX, names: this.#names }, handlers)
   }
 
   get open(): boolean {
@@ -143,10 +154,10 @@ export class PeerLink implements Turnable {
         if (type === FrameType.Handshake) this.#handshake(caller.receive(bytes.slice(start, stop)), end, welcomed)
       })
       const connected = yield* Effect.result(
-        connectSocket(
-          { host: peer.host, port: peer.port, timeoutMs: CONNECT_MS_MAX, names: this.#names },
-          { data: (bytes) => take(frames, bytes, end), closed: (reason) => end(`The connection ended: ${reason}.`) }
-        )
+        this.connect({
+          data: (bytes) => take(frames, bytes, end),
+          closed: (reason) => end(`The connection ended: ${reason}.`)
+        })
       )
       if (connected._tag === "Failure") {
         if (connected.failure.code === "ECONNREFUSED") this.#parts.refused()
@@ -176,7 +187,7 @@ export class PeerLink implements Turnable {
   #handshake(step: Step, end: (sentence: string) => void, welcomed: Deferred.Deferred<PeerIdentity>): void {
     const answer = step._tag === "Answer" ? step.message : step.answer
     if (answer !== undefined) this.#socket?.write(frame(FrameType.Handshake, [encodeHandshake(answer)]))
-    if (step._tag === "Refused") end(step.sentence)
+    if (step._tag === "Refused") end(printable(step.sentence))
     else if (step._tag === "Done") Deferred.doneUnsafe(welcomed, Effect.succeed(step.peer))
   }
 
@@ -206,7 +217,7 @@ export class PeerLink implements Turnable {
 }
 
 /** Puts a chunk where the frames want it: the answers on this connection are few and small. */
-const take = (frames: IncomingFrames, bytes: Uint8Array, end: (sentence: string) => void): void => {
+export const take = (frames: IncomingFrames, bytes: Uint8Array, end: (sentence: string) => void): void => {
   try {
     for (let at = 0; at < bytes.length; ) {
       const target = frames.target()

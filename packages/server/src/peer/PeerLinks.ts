@@ -1,19 +1,29 @@
 /**
  * The service `Peers` on real sockets: the port for the others, two connections to each of them, and what goes over these.
  */
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { decodeReplicaMessages } from "@chronik-effect/core/peer/ReplicaCodec.ts"
-import { Duration, Effect, Exit, Layer, Scope } from "effect"
+import { Context, Duration, Effect, Exit, Layer, Scope } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
 import { type ListenError, listen } from "../io/Net.ts"
+import { Addresses, type Connect, ConnectFailed } from "../io/NetClient.ts"
 import { monotonicMicros, Turn } from "../io/Turn.ts"
 import type { WaitWords } from "../observe/Fibers.ts"
 import { PeerAccepted } from "./PeerAccepted.ts"
 import type { Credentials } from "./PeerAuthentication.ts"
 import { type Calls, makeCalls, serveCalls } from "./PeerCalls.ts"
 import { PeerLink } from "./PeerLink.ts"
-import { type PeerAddress, type PeerHandler, type PeerIdentity, Peers } from "./Peers.ts"
+import {
+  type PeerAddress,
+  type PeerHandler,
+  type PeerIdentity,
+  Peers,
+  PeerTunnels,
+  type TunnelService
+} from "./Peers.ts"
+import { openTunnel } from "./PeerTunnel.ts"
 import { ReplicaFlight } from "./ReplicaFlight.ts"
 
 export interface PeerLinksOptions extends Credentials {
@@ -30,8 +40,10 @@ const UNSENT_REPLICAS_MAX = 64 * 1024 * 1024
 /** Who is refused comes again several times a second: the log has the same sentence once in this time. */
 const REPEATED_MS = 60_000
 const SENTENCES_MAX = 256
-/** An accepted connection on which nothing comes, not even a ping, is closed after one to two of these. */
+/** An accepted connection on which nothing comes, not even a ping, is closed after one to two of these. So is one that does not authenticate. */
 const SILENCE_MS = 10_000
+/** Accepted connections that have not authenticated yet. */
+export const UNAUTHENTICATED_MAX = 32
 
 const nobody = (): void => {}
 const DEAF: PeerHandler = {
@@ -56,6 +68,7 @@ interface Reached {
 
 class PeerLinks {
   handler = DEAF
+  tunnels: TunnelService = () => undefined
   readonly reached = new Map<number, Reached>()
   readonly accepted = new Set<PeerAccepted>()
   /** Where nothing listened when this node last tried. */
@@ -172,14 +185,14 @@ class PeerLinks {
   hasEnded(peer: number): boolean {
     if (!this.#refused.has(peer)) return false
     // Who holds a connection to this node lives, wherever it listens.
-    for (const connection of this.accepted) if (connection.peer?.node === peer) return false
+    for (const connection of this.accepted) if (connection.peer?.node === peer && !connection.isTunnel) return false
     return true
   }
 
   /** Two that live under one id: whoever came first stays, or a mistyped number would put a node with its data out of the cluster. */
   twinOf({ node, directoryId }: PeerIdentity): string | undefined {
-    for (const { peer } of this.accepted) {
-      if (peer?.node !== node || peer.directoryId === directoryId) continue
+    for (const { peer, isTunnel } of this.accepted) {
+      if (isTunnel || peer?.node !== node || peer.directoryId === directoryId) continue
       return `Two nodes call themselves node ${node} (directories ${peer.directoryId} and ${directoryId}): give each one a --node-id of its own. If one has got another disk, stop the process on the old one first.`
     }
     return undefined
@@ -198,11 +211,42 @@ class PeerLinks {
     reached?.replicas.hurry()
   }
 
-  /** Closes what has been silent since the last look. */
+  /** Over the limit, the address with the most unauthenticated connections loses its oldest, so one host cannot lock out the nodes. */
+  add(connection: PeerAccepted): void {
+    this.accepted.add(connection)
+    const waiting = [...this.accepted].filter(({ peer }) => peer === undefined)
+    if (waiting.length <= UNAUTHENTICATED_MAX) return
+    const groups = [...Map.groupBy(waiting, ({ address }) => address).values()]
+    const oldest = groups.reduce((most, group) => (group.length > most.length ? group : most))[0]!
+    this.accepted.delete(oldest)
+    oldest.close()
+  }
+
+  /** Closes what has been silent since the last look. A tunnel sends no pings: its service ends it. */
   sweep(): void {
     for (const connection of this.accepted) {
       if (connection.heard) connection.heard = false
-      else connection.close()
+      else if (!connection.isTunnel) connection.close()
+    }
+  }
+}
+
+/** `connect`: with TLS, if the nodes use it. */
+const tunnelsOf = (links: PeerLinks, credentials: Credentials, connect: Connect): PeerTunnels["Service"] => {
+  const identityOf = (peer: number) => links.reached.get(peer)?.standing.get("calls")
+  return {
+    isUnsupportedBy: (peer) => identityOf(peer) !== undefined && identityOf(peer)?.tunnels !== true,
+    open: (peer, kind, handlers) =>
+      Effect.suspend(() => {
+        const reached = links.reached.get(peer)
+        if (reached !== undefined && identityOf(peer)?.tunnels === true) {
+          return Effect.provideService(openTunnel(reached.calls, kind, credentials, handlers), Addresses, connect)
+        }
+        const { host, port } = reached?.address ?? { host: `node ${peer}`, port: 0 }
+        return Effect.fail(new ConnectFailed({ host, port, code: `node ${peer} is not connected to this node` }))
+      }),
+    serve: (service) => {
+      links.tunnels = service
     }
   }
 }
@@ -224,7 +268,7 @@ const make = (options: PeerLinksOptions) =>
     const scope = yield* Effect.scope
     const run = Effect.runForkWith(yield* Effect.context<never>())
     const links = new PeerLinks(options, scope, (effect) => void run(effect))
-    const warn = saidOnce((sentence) => void run(Effect.logWarning(sentence)))
+    const warn = saidOnce((sentence) => void run(Effect.logWarning(printable(sentence))))
     const listening = yield* listen({ host: options.host, port: options.port })
     const call = yield* serveCalls({
       raft: (from, message) => links.handler.receive(from, "raft", message),
@@ -239,6 +283,7 @@ const make = (options: PeerLinksOptions) =>
           links.handler.introduced?.(peer)
           links.hurry(peer.node)
         },
+        tunnel: (from, kind, handlers) => links.tunnels(from, kind, handlers),
         message: (from, kind, bytes, start, end) => {
           if (kind === "calls") call(from, bytes.slice(start, end))
           else decodeReplicaMessages(bytes, start, end, (message) => links.handler.receive(from, "replica", message))
@@ -246,11 +291,11 @@ const make = (options: PeerLinksOptions) =>
         drained: () => links.handler.drained(),
         closed: () => {
           links.accepted.delete(connection)
-          if (connection.peer !== undefined) links.handler.disconnected(connection.peer.node)
+          if (connection.peer !== undefined && !connection.isTunnel) links.handler.disconnected(connection.peer.node)
         },
         warn
       })
-      links.accepted.add(connection)
+      links.add(connection)
     }, warn)
     yield* supervise(
       { name: "silent peers", part: "peers", waits: { time: "its next round" }, restart: "always" },
@@ -268,24 +313,29 @@ const make = (options: PeerLinksOptions) =>
         for (const connection of links.accepted) connection.close()
       })
     )
-    return Peers.of({
-      send: (to, lane, message, sent) => links.send(to, lane, message, sent),
-      unsentBytes: (to) => links.reached.get(to)?.replicas.unsentBytes ?? 0,
-      isConnected: (to) => {
-        const peer = links.reached.get(to)
-        return peer?.calls.open === true && peer.replicas.open
-      },
-      hasEnded: (to) => links.hasEnded(to),
-      handle: (handler) => {
-        links.handler = handler
-        for (const { standing } of links.reached.values())
-          if (standing.size === 2) handler.connected([...standing.values()][1]!)
-      },
-      reach: (peers) => links.reach(peers),
-      belong: (clusterId) => links.belong(clusterId),
-      greetAgain: (peer) => links.greetAgain(peer),
-      port: listening.port
-    })
+    return Context.make(Peers, peersOf(links, listening.port)).pipe(
+      Context.add(PeerTunnels, tunnelsOf(links, options, yield* Addresses))
+    )
   })
 
-export const layer = (options: PeerLinksOptions): Layer.Layer<Peers, ListenError> => Layer.effect(Peers, make(options))
+const peersOf = (links: PeerLinks, port: number): Peers["Service"] => ({
+  send: (to, lane, message, sent) => links.send(to, lane, message, sent),
+  unsentBytes: (to) => links.reached.get(to)?.replicas.unsentBytes ?? 0,
+  isConnected: (to) => {
+    const peer = links.reached.get(to)
+    return peer?.calls.open === true && peer.replicas.open
+  },
+  hasEnded: (to) => links.hasEnded(to),
+  handle: (handler) => {
+    links.handler = handler
+    for (const { standing } of links.reached.values())
+      if (standing.size === 2) handler.connected([...standing.values()][1]!)
+  },
+  reach: (peers) => links.reach(peers),
+  belong: (clusterId) => links.belong(clusterId),
+  greetAgain: (peer) => links.greetAgain(peer),
+  port
+})
+
+export const layer = (options: PeerLinksOptions): Layer.Layer<Peers | PeerTunnels, ListenError> =>
+  Layer.effectContext(make(options))

@@ -24,6 +24,8 @@ export class PeerSwitch extends Context.Service<
     forwards: (from: number, message: ForwardMessage) => void
     controls: (from: number, message: ControllerMessage) => void
     transactions: (from: number, message: TransactionMessage) => void
+    /** False drops a control message of this peer. */
+    accepts: (from: number, message: PeerLanes["control"]) => boolean
     connected: () => void
     disconnected: (peer: number) => void
     gone: (peer: number) => void
@@ -56,6 +58,7 @@ export class PeerSwitch extends Context.Service<
         forwards: nobody,
         controls: nobody,
         transactions: nobody,
+        accepts: () => true,
         connected: nobody,
         disconnected: nobody,
         gone: nobody,
@@ -80,7 +83,8 @@ export class PeerSwitch extends Context.Service<
         receive: <Lane extends PeerLane>(from: number, lane: Lane, message: PeerLanes[Lane]) => {
           if (lane === "raft") parts.raft(message as PeerLanes["raft"])
           else if (lane === "replica") parts.replicas(message as PeerLanes["replica"])
-          else parts.control(from, message as PeerLanes["control"])
+          else if (parts.accepts(from, message as PeerLanes["control"]))
+            parts.control(from, message as PeerLanes["control"])
         },
         connected: (peer) => {
           identities.set(peer.node, peer)

@@ -10,8 +10,10 @@
  *
  * Not here: what messages mean, who is alive, who leads.
  */
+import type { TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerAddress, PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { Context } from "effect"
+import { Context, type Effect } from "effect"
+import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "../io/NetClient.ts"
 
 export type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
 
@@ -28,7 +30,29 @@ export interface PeerIdentity {
   readonly incarnation?: number | undefined
   /** The nodes that it waits for to begin a cluster, itself among them. Undefined: it begins none, or does not say. */
   readonly founders?: ReadonlyArray<number> | undefined
+  /** It accepts tunnels. Undefined: an older release. */
+  readonly tunnels?: boolean | undefined
 }
+
+/** The called end of a tunnel: `handlers` send to the caller, and the result gets what the caller sends. Undefined: rejected. */
+export type TunnelService = (from: number, kind: TunnelKind, handlers: ClientSocketHandlers) => ClientSocket | undefined
+
+/** Connections over the peer port to a service of another node, authenticated and encrypted like all traffic between nodes. */
+export class PeerTunnels extends Context.Service<
+  PeerTunnels,
+  {
+    /** The peer is connected and runs a release without tunnels. */
+    readonly isUnsupportedBy: (peer: number) => boolean
+    /** Fails at once unless the peer is connected and accepts tunnels. */
+    readonly open: (
+      peer: number,
+      kind: TunnelKind,
+      handlers: ClientSocketHandlers
+    ) => Effect.Effect<ClientSocket, ConnectFailed>
+    /** Accepts tunnels from now on. Called once, by the wiring. */
+    readonly serve: (service: TunnelService) => void
+  }
+>()("chronik/PeerTunnels") {}
 
 /** Who takes what comes in: called synchronously, one call at a time. Must not throw. */
 export interface PeerHandler {

@@ -1,28 +1,59 @@
 /**
- * How this node reaches the other nodes' Kafka listeners as their client, whatever these ask of clients. Each connection shows and trusts
- * what the certificate's files hold by then: they may be renewed while the node runs.
+ * How this node sends Kafka requests to the other nodes: through a tunnel on the peer port, so that it does not depend on what the
+ * listeners ask of clients.
+ *
+ * A node of an older release has no tunnels. It is reached at its first listener, with the login of `NodeLogin`.
  */
-import { Effect } from "effect"
+import { Effect, Option } from "effect"
 import type { ClientLogin } from "../client/kafka/ClientLogin.ts"
 import { usesTls } from "../config/Listeners.ts"
-import { NodeConfig } from "../config/NodeConfig.ts"
+import { NodeConfig, type NodeConfigShape } from "../config/NodeConfig.ts"
 import { type Connect, connectSocket } from "../io/NetClient.ts"
 import { makeCertificates } from "../network/Certificates.ts"
+import { PeerTunnels } from "../peer/Peers.ts"
 import { nodeLogin } from "./NodeLogin.ts"
 
+interface NodeAddress {
+  readonly nodeId: number
+  readonly host: string
+  readonly port: number
+}
+
 export interface NodeAccess {
+  /** The address to give to `connect`. It names the node, because several nodes may advertise the same address. */
+  readonly reach: (broker: NodeAddress) => NodeAddress
   readonly connect: Connect
   readonly login?: ClientLogin
 }
 
-/** Other nodes have the same listeners. */
-export const makeNodeAccess = Effect.gen(function* () {
-  const config = yield* NodeConfig
-  const { clusterSecret, listeners } = config
-  const login = clusterSecret === undefined ? {} : { login: nodeLogin(clusterSecret) }
-  if (!usesTls(listeners[0]!.protocol)) return { connect: connectSocket, ...login } satisfies NodeAccess as NodeAccess
+/** Other nodes have the same listeners. Each connection uses the current certificate files. */
+const makeDirect = Effect.fnUntraced(function* (config: NodeConfigShape) {
+  if (!usesTls(config.listeners[0]!.protocol)) return connectSocket
   const { asClient } = yield* Effect.orDie(makeCertificates(config))
   const connect: Connect = (options, handlers) =>
     Effect.suspend(() => connectSocket({ ...options, tls: asClient() }, handlers))
-  return { connect, ...login } satisfies NodeAccess as NodeAccess
+  return connect
+})
+
+export const makeNodeAccess: Effect.Effect<NodeAccess, never, NodeConfig> = Effect.gen(function* () {
+  const config = yield* NodeConfig
+  const tunnels = Option.getOrUndefined(yield* Effect.serviceOption(PeerTunnels))
+  const direct = yield* Effect.cached(makeDirect(config))
+  const brokers = new Map<string, NodeAddress>()
+  const reach = (broker: NodeAddress) => {
+    const host = `node-${broker.nodeId}.invalid`
+    brokers.set(host, broker)
+    return { ...broker, host }
+  }
+  const connect: Connect = (options, handlers) =>
+    Effect.suspend(() => {
+      const broker = brokers.get(options.host)
+      if (broker !== undefined && tunnels?.isUnsupportedBy(broker.nodeId) === false) {
+        return tunnels.open(broker.nodeId, "kafka", handlers)
+      }
+      return Effect.flatMap(direct, (open) => open({ ...options, host: broker?.host ?? options.host }, handlers))
+    })
+  // An older node knows only the secret that the cluster had before a change.
+  const secret = config.previousClusterSecret ?? config.clusterSecret ?? "none"
+  return { reach, connect, ...(secret === "none" ? {} : { login: nodeLogin(secret) }) }
 })

@@ -1,5 +1,5 @@
 /**
- * How the nodes of a cluster log in at each other's Kafka listeners: by a name that no user can have, and a password that follows from the
+ * How nodes of an older release, which have no tunnels (`NodeClient`), log in at each other's Kafka listeners: by a name that no user can have, and a password that follows from the
  * secret that they share. What they ask for there is what operators ask for at the admin port, which has a key of its own.
  */
 import { NODE, type Principal } from "@chronik-effect/core/security/Principal.ts"

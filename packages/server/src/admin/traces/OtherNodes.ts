@@ -1,58 +1,50 @@
 /**
- * The other nodes of the cluster, asked at their admin ports for their part in a trace, with this node's key.
+ * Asks the other nodes for their part of a trace, over the peer port. No admin key is involved.
  *
- * Who has no port that can be reached from here, or does not answer soon, leaves its part out: a trace is then shorter, not late.
+ * A node that is not connected, is slow, or runs a release without tunnels is left out: the trace is then shorter, not late.
  */
-import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { Effect, Layer, type Scope } from "effect"
-import { FetchHttpClient, HttpClient, HttpClientRequest } from "effect/http"
-import { RpcClient, type RpcClientError, type RpcGroup, RpcSerialization } from "effect/rpc"
-import { NodeConfig } from "../../config/NodeConfig.ts"
-import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { ADMIN_LISTENER } from "../../network/AdminPort.ts"
+import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
+import { Deferred, Effect, Option } from "effect"
+import { PeerTunnels } from "../../peer/Peers.ts"
+import type { ReplicaPart } from "./TraceBuilder.ts"
+import type { TracesAsked, WritesAsked } from "./TraceHandlers.ts"
 
-/** The first question makes both nodes load what answers it. */
+/** The first request makes the other node load its handlers. */
 const PATIENCE_MS = 2_000
 
-export type NodeClient = RpcClient.RpcClient<RpcGroup.Rpcs<typeof AdminRpcs>, RpcClientError.RpcClientError>
+export type TraceCall =
+  | { readonly _tag: "Traces"; readonly payload: TracesAsked }
+  | { readonly _tag: "ReplicaWrites"; readonly payload: WritesAsked }
 
-/** Fails, for whatever reason, when the node has nothing to say. */
-export type AskNode = <A, E>(
+interface Responses {
+  readonly Traces: ReadonlyArray<Trace>
+  readonly ReplicaWrites: ReadonlyArray<Omit<ReplicaPart, "node"> | null>
+}
+
+/** Undefined: the node did not respond, for whatever reason. */
+export type AskNode = <Call extends TraceCall>(
   node: number,
-  call: (client: NodeClient) => Effect.Effect<A, E>,
-  /** 2 where that node asks others in turn: its answer must not be given up while it waits for one that is away. */
-  hops?: number
-) => Effect.Effect<A | undefined>
+  call: Call
+) => Effect.Effect<Responses[Call["_tag"]] | undefined>
 
-export const makeAskNode = Effect.gen(function* () {
-  const { admin } = yield* NodeConfig
-  const { image } = yield* MetadataStore
-  const key = typeof admin === "object" && admin.key !== undefined ? new TextDecoder().decode(admin.key) : undefined
-  const connect = (url: string): Effect.Effect<NodeClient, never, Scope.Scope> =>
-    RpcClient.make(AdminRpcs).pipe(
-      Effect.provide(
-        RpcClient.layerProtocolHttp({
-          url,
-          transformClient: HttpClient.mapRequest((request) =>
-            key === undefined ? request : HttpClientRequest.bearerToken(request, key)
-          )
-        }).pipe(Layer.provide([FetchHttpClient.layer, RpcSerialization.layerNdjson]))
-      )
-    )
-  const ask: AskNode = (node, call, hops = 1) => {
-    const endpoint = image()
-      .brokers.get(node)
-      ?.endpoints.find(({ listener }) => listener === ADMIN_LISTENER)
-    if (endpoint === undefined) return Effect.succeed(undefined)
-    const host = endpoint.host.includes(":") ? `[${endpoint.host}]` : endpoint.host
-    return connect(`http://${host}:${endpoint.port}/rpc`).pipe(
-      Effect.flatMap(call),
-      Effect.scoped,
-      Effect.timeout(hops * PATIENCE_MS),
+export const makeAskNode: Effect.Effect<AskNode> = Effect.map(Effect.serviceOption(PeerTunnels), (tunnels) => {
+  if (Option.isNone(tunnels)) return () => Effect.undefined
+  const exchange = Effect.fnUntraced(function* (node: number, call: TraceCall) {
+    const response = Deferred.makeUnsafe<Uint8Array, string>()
+    const opened = tunnels.value.open(node, "traces", {
+      data: (bytes) => Deferred.doneUnsafe(response, Effect.succeed(bytes)),
+      closed: (reason) => Deferred.doneUnsafe(response, Effect.fail(reason))
+    })
+    const socket = yield* Effect.acquireRelease(opened, ({ close }) => Effect.sync(close))
+    socket.write([new TextEncoder().encode(JSON.stringify(call))])
+    return JSON.parse(new TextDecoder().decode(yield* Deferred.await(response)))
+  }, Effect.scoped)
+  return (node, call) =>
+    exchange(node, call).pipe(
+      // For `Traces` the other node asks its followers in turn, and may wait for one that is down.
+      Effect.timeout(call._tag === "Traces" ? 2 * PATIENCE_MS : PATIENCE_MS),
       Effect.catchCause((cause) =>
-        Effect.as(Effect.logDebug(`Node ${node} did not tell its part of a trace`, cause), undefined)
+        Effect.as(Effect.logDebug(`Node ${node} did not send its part of a trace`, cause), undefined)
       )
     )
-  }
-  return ask
 })

@@ -25,14 +25,14 @@ interface FollowAsked {
   readonly slowerThanMs?: number | undefined
 }
 
-interface TracesAsked extends Omit<FollowAsked, "slowerThanMs"> {
+export interface TracesAsked extends Omit<FollowAsked, "slowerThanMs"> {
   readonly order?: "slowest" | "last" | "failed" | undefined
   readonly sinceMs?: number | undefined
   readonly limit?: number | undefined
   readonly everywhere?: boolean | undefined
 }
 
-interface WritesAsked {
+export interface WritesAsked {
   readonly node: number
   readonly writes: ReadonlyArray<{ readonly stream: number; readonly endOffset: number }>
 }
@@ -105,9 +105,10 @@ const partsOf = (
       Map.groupBy(wanted, ({ node }) => node),
       ([node, asked]) =>
         Effect.map(
-          sources.ask(node, (client) =>
-            client.ReplicaWrites({ node, writes: asked.map(({ stream, endOffset }) => ({ stream, endOffset })) })
-          ),
+          sources.ask(node, {
+            _tag: "ReplicaWrites",
+            payload: { node, writes: asked.map(({ stream, endOffset }) => ({ stream, endOffset })) }
+          }),
           (told) =>
             told?.forEach((part, i) => {
               if (part !== null) parts[asked[i]!.at]!.push({ node, ...part })
@@ -146,9 +147,8 @@ const ofOthers = ({ ask, others }: Sources, asked: TracesAsked): Effect.Effect<R
     Effect.forEach(
       others(),
       (node) =>
-        Effect.map(
-          ask(node, (client) => client.Traces(asked), 2),
-          (found) => (found ?? []).filter((trace) => trace.node === node)
+        Effect.map(ask(node, { _tag: "Traces", payload: asked }), (found) =>
+          (found ?? []).filter((trace) => trace.node === node)
         ),
       { concurrency: "unbounded" }
     ),

@@ -153,7 +153,10 @@ export class KafkaClient {
    */
   private named(broker: BrokerAddress): Effect.Effect<Connection, ClientError> {
     return Effect.mapError(this.shared(broker), (error) =>
-      error.kind !== "connect" || this.bootstrap.some(({ host, port }) => host === broker.host && port === broker.port)
+      // With `connect`, the caller chooses the route, and the advertised address plays no part.
+      error.kind !== "connect" ||
+      this.how.connect !== undefined ||
+      this.bootstrap.some(({ host, port }) => host === broker.host && port === broker.port)
         ? error
         : clientError(
             "advertised",

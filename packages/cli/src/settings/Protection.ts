@@ -1,0 +1,20 @@
+/** Whether a node restricts its clients. If it does, its admin port and its peer port must not offer a way around that. */
+import { listenersOf, usesSasl, usesTls } from "@chronik-effect/server/config/Listeners.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import * as Result from "effect/Result"
+
+export const hasAuthorizer = ({ broker }: NodeConfigValues): boolean =>
+  (broker.get("authorizer.class.name") ?? "").trim() !== ""
+
+/** A listener authenticates clients, or an authorizer is on. */
+export const restrictsClients = (values: NodeConfigValues): boolean => {
+  // Invalid listeners are reported by their own check.
+  const listeners = Result.getOrElse(listenersOf(values, values.broker), () => [])
+  const wantsCertificates = [...values.broker].some(
+    ([name, value]) => name.endsWith("ssl.client.auth") && /^\s*(required|requested)\s*$/i.test(value)
+  )
+  return (
+    hasAuthorizer(values) ||
+    listeners.some(({ protocol }) => usesSasl(protocol) || (usesTls(protocol) && wantsCertificates))
+  )
+}

@@ -1,0 +1,63 @@
+import { expect, it } from "vitest"
+import { checkPeers } from "../../src/settings/PeerChecks.ts"
+import { settle } from "../../src/settings/Sources.ts"
+
+const FILES: Readonly<Record<string, string>> = { long: "0123456789abcdef\n", short: "x" }
+const settled = (flags: Record<string, string>, set: ReadonlyArray<string> = []) =>
+  settle({
+    flags: new Map([
+      ...Object.entries({ peer: "1@127.0.0.1:9093", ...flags }).map(([name, text]) => [name, [text]] as const),
+      ["set", set]
+    ]),
+    env: {},
+    readFile: (path) => FILES[path] ?? ""
+  })
+const SASL = { listener: "clients=127.0.0.1:9092,protocol=SASL_PLAINTEXT" }
+const ACLS = ["authorizer.class.name=standard"]
+
+it("requires a cluster secret on loopback if clients are authenticated or authorized", () => {
+  expect(settled({}).warnings).toEqual([])
+  const upgrade = /--cluster-secret-file.*--previous-cluster-secret-file none/
+  expect(() => settled(SASL)).toThrow(upgrade)
+  expect(() => settled({}, ACLS)).toThrow(upgrade)
+  expect(() => settled({ listener: "a=127.0.0.1:9092,protocol=SSL" }, ["ssl.client.auth=required"])).toThrow(upgrade)
+  expect(settled({ ...SASL, "cluster-secret-file": "long" }, ACLS).warnings).toEqual([])
+})
+
+it("accepts the previous secret only beside a new one, and warns", () => {
+  const previous = { "previous-cluster-secret-file": "none" }
+  expect(() => settled(previous)).toThrow("needs the new secret")
+  const { values, warnings } = settled({ ...SASL, ...previous, "cluster-secret-file": "long" })
+  expect(values.previousClusterSecret).toBe("none")
+  expect(warnings).toEqual([expect.stringContaining("still accepts peers without a secret")])
+})
+
+it("rejects a short secret on a secured node that other machines reach, and warns elsewhere", () => {
+  const short = { "cluster-secret-file": "short" }
+  expect(() => settled({ ...short, host: "0.0.0.0" }, ACLS)).toThrow("shorter than 16")
+  expect(settled({ ...short, host: "0.0.0.0" }).warnings).toEqual([expect.stringContaining("shorter than 16")])
+})
+
+it("runs without a secret under an authorizer only if Kafka would accept anonymous nodes", () => {
+  const open = (set: ReadonlyArray<string>) => {
+    const { values } = settled({ "cluster-secret-file": "long" }, set)
+    return checkPeers({ ...values, clusterSecret: undefined, peersWithoutSecret: true })
+  }
+  expect(() => open(ACLS)).toThrow("would bypass the ACLs")
+  expect(open([...ACLS, "super.users=User:a;User:ANONYMOUS"])).toEqual([expect.stringContaining("can act as a node")])
+})
+
+it.each([
+  [{ peer: "1@10.0.0.2:9093", listener: "a=10.0.0.2:9092" }, "10.0.0.2"],
+  [{ peer: "1@node1:9093", listener: "a=0.0.0.0:9092" }, "0.0.0.0"],
+  [{ peer: "1@127.0.0.1:9093", listener: "a=0.0.0.0:9092" }, "127.0.0.1"],
+  [{ peer: "1@node1:9093", listener: "a=0.0.0.0:9092", host: "10.0.0.3" }, "10.0.0.3"]
+])("binds the peer port where the other nodes look for it: %o", (flags, bound) => {
+  const { values } = settled({ ...flags, "cluster-secret-file": "long" })
+  expect(values.peerHost ?? values.host).toBe(bound)
+})
+
+it("names --host if the peer port stays on loopback and --peer points elsewhere", () => {
+  const { warnings } = settled({ peer: "1@node1:9093", "cluster-secret-file": "long" })
+  expect(warnings).toEqual([expect.stringContaining("--host 0.0.0.0")])
+})

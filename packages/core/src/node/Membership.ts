@@ -1,0 +1,30 @@
+/**
+ * Which messages a node accepts from a peer that has passed the handshake but is not a member of the cluster.
+ *
+ * Such a peer may ask to join. It may not write metadata, give orders to the controller or end transactions. This does not replace the
+ * cluster secret: a process that knows the secret can claim the id of a member.
+ */
+import type { MetadataImage } from "../metadata/MetadataImage.ts"
+import { standingOf } from "../metadata/Standing.ts"
+import type { PeerLanes } from "../peer/PeerMessage.ts"
+import type { Member } from "../raft/Entry.ts"
+
+export interface MembershipView {
+  readonly image: () => MetadataImage
+  readonly configuration: () => { readonly voters: ReadonlyArray<Member>; readonly learners: ReadonlyArray<Member> }
+}
+
+export const isMember = ({ image, configuration }: MembershipView, id: number): boolean => {
+  if (image().brokers.has(id)) return true
+  const { voters, learners } = configuration()
+  return [...voters, ...learners].some(({ node }) => node === id)
+}
+
+export const maySend = (view: MembershipView, from: number, message: PeerLanes["control"]): boolean => {
+  if (message._tag !== "ForwardWrite" && message._tag !== "Order" && message._tag !== "TransactionQuestion") return true
+  if (isMember(view, from)) return true
+  if (message._tag !== "ForwardWrite") return false
+  // A node that an operator has added or removed gets a response to its own registration.
+  const { command } = message
+  return command._tag === "RegisterNode" && command.nodeId === from && standingOf(view.image(), from) !== undefined
+}
