@@ -151,6 +151,8 @@ export interface Options {
   readonly clockSetWeight: number
   /** Disks replaced in one run; `Faults` keeps it within what the quorums survive. */
   readonly wipesMax: number
+  /** An operator polls `cluster status`, and stops a node when it is healthy. Only on the server's layers. */
+  readonly pollsStatus: boolean
   /** A disk is lost while a partition is on its way to other replicas. */
   readonly wipesInMove: boolean
   /** An operator removes a node, and later takes it in again with an empty disk. */
@@ -368,6 +370,7 @@ const drawFaults = (from: Sources) => {
     clientLinkWeight: weight("clientLinkWeight", ["partitions"], 0.5),
     clockSetWeight: weight("clockSetWeight", ["crashes"], 0.3),
     wipesMax: from.between("wipesMax", 0, 2),
+    pollsStatus: from.chance("pollsStatus", 0.4),
     wipesInMove: from.chance("wipesInMove", 0.25),
     removesNode: from.chance("removesNode", 0.15),
     removesDead: from.chance("removesDead", 0.5)

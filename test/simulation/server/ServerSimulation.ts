@@ -28,6 +28,7 @@ import type { Left } from "./ServerNode.ts"
 import { ServerRoles } from "./ServerRoles.ts"
 import { ServerWiping } from "./ServerWiping.ts"
 import type { SimProcess } from "./SimProcess.ts"
+import { StatusWatch } from "./StatusWatch.ts"
 
 const REST_CHECK_MS = 50
 const FORMATION_MS_MAX = 3_000
@@ -72,6 +73,7 @@ class Run {
   readonly #roles: ServerRoles
   readonly #wiping: ServerWiping
   readonly #removal: Removal
+  readonly #status: StatusWatch
   readonly #workload: RunningWorkload
   #broken: unknown
 
@@ -102,6 +104,8 @@ class Run {
       this.#broken = Cause.squash(cause as Cause.Cause<unknown>)
     }
     this.#workload = startWorkload(this.#clients, broken)
+    this.#status = new StatusWatch(this.#clients)
+    this.#status.start(broken)
     this.#removal = new Removal(this.#clients, this.#faults, this.#wiping, broken)
   }
 
@@ -129,7 +133,9 @@ class Run {
     const deadline = this.#kernel.nowMs() + livenessMs + (this.#cluster.wiped ? TWIN_MS : 0)
     this.#until(deadline, () => (this.#workload.topicsMade() ? undefined : "the topics cannot be made"))
     this.#workload.stop()
-    this.#until(deadline, () => this.#removal.awaited ?? restless(this.#cluster.nodes) ?? this.#removal.lacking())
+    this.#until(deadline, () => this.#removal.awaited)
+    this.#status.stopOneNode((missing) => this.#until(deadline, missing))
+    this.#until(deadline, () => restless(this.#cluster.nodes) ?? this.#removal.lacking())
     this.#finish("all records", readAll(this.#clients))
     if (this.#clients.offsets.acknowledged > 0) this.#finish("committed offsets", checkCommitted(this.#clients))
     if (this.#kernel.options.tellers > 0) this.#finish("the bank", audit(this.#clients))

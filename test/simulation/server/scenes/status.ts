@@ -4,7 +4,6 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { type ClusterHealth, clusterHealth } from "@chronik-effect/server/client/kafka/ClusterHealth.ts"
-import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
@@ -12,6 +11,7 @@ import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Context, Effect } from "effect"
 import { KAFKA_PORT } from "../ServerNode.ts"
 import { addressOf } from "../SimTcpNetwork.ts"
+import { statusClient } from "../StatusWatch.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const LARGE = new Uint8Array(12_000)
@@ -31,7 +31,8 @@ const write = (scene: Scene, batches: number): void =>
     })
   )
 
-const health = (scene: Scene): ClusterHealth => scene.ask("the status", clusterHealth)
+const health = (scene: Scene): ClusterHealth =>
+  scene.finish("the status", Effect.flatMap(statusClient(scene.cluster.bootstrap, 5_000), clusterHealth))
 
 const untilHealthy = (scene: Scene): void => {
   const endMs = scene.kernel.nowMs() + 60_000
@@ -120,7 +121,7 @@ const cutOff = (scene: Scene): void => {
   const isElsewhere = ({ nodeId, errorCode }: (typeof after.found.coordinators)[number]) =>
     errorCode !== ErrorCode.NONE || nodeId !== alone
   scene.must("it names itself as no coordinator", after.found.coordinators.every(isElsewhere))
-  const client = makeKafkaClient({ bootstrap: `${addressOf(alone)}:${KAFKA_PORT}`, timeoutMs: 5_000 })
+  const client = statusClient(`${addressOf(alone)}:${KAFKA_PORT}`, 5_000)
   const status = scene.finish("the status, with only that node's address", Effect.flatMap(client, clusterHealth))
   scene.must("the status comes from a node with a controller", status.controller === scene.controller)
   const named = status.problems.map(({ node, kind }) => `${node} ${kind}`).join()

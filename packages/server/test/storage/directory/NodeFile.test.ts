@@ -48,9 +48,9 @@ it.effect("a directory of another node, cluster or format, or with a broken file
     expect(yield* refusal(3)).toContain(
       "it has format 1, and this program knows formats 2 to 7. Start the version that"
     )
-    put(`{ "format": 7, "anything": "else" }`)
+    put(`{ "format": 8, "anything": "else" }`)
     expect(yield* refusal(3)).toContain(
-      "it has format 7, and this program knows formats 2 to 7. A newer version has written"
+      "it has format 8, and this program knows formats 2 to 7. A newer version has written"
     )
     put(`{ "format": 2.5 }`)
     expect(yield* refusal(3)).toContain("fields are missing")
