@@ -87,12 +87,28 @@ export const cluster: Command = {
         { name: "replicas", value: "N,N,N", doc: "Nodes that are to have it; the first one leads" },
         { name: "replication-factor", value: "N", doc: "Or how many: those that are there stay, others are spread" },
         { name: "partition", alias: "p", value: "N", doc: "This one", fallback: "all of the topic", repeated: true },
-        { name: "cancel", doc: "Stop the moves that are under way" },
+        { name: "cancel", doc: "Cancel the moves in progress and restore the original replicas" },
         JSON_OUTPUT,
         TIMEOUT
       ],
       notes: ['The records are copied while clients go on; "cluster status" shows what still moves.'],
       run: async (parsed) => (await import("./commands/ClusterMoves.ts")).reassign(parsed)
+    },
+    {
+      name: "reset-partition",
+      doc: "Restart a partition with an empty log after all of its replicas are lost",
+      arguments: [{ name: "topic", doc: "the topic's name" }],
+      flags: [
+        ...CLUSTER,
+        { name: "partition", alias: "p", value: "N", doc: "The partition to reset" },
+        { name: "execute", doc: "Reset it; without this flag the command only shows what is lost" },
+        JSON_OUTPUT,
+        TIMEOUT
+      ],
+      notes: [
+        "A replica counts as lost if its node runs with a new disk, or is down and was removed with remove-node."
+      ],
+      run: async (parsed) => (await import("./commands/ClusterReset.ts")).reset(parsed)
     },
     {
       name: "dev",

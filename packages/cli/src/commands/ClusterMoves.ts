@@ -61,18 +61,24 @@ export async function reassign(parsed: Parsed): Promise<number> {
   const wanted = (parsed.flags.get("partition") ?? []).map((one) =>
     readInt(one, "--partition", 0, PARTITION_MAX, "a partition")
   )
-  const refused = await withClient(parsed, (client) =>
+  const { cancelled, refused } = await withClient(parsed, (client) =>
     Effect.gen(function* () {
       const { partitions } = yield* findTopic(client, topic)
       const all = partitions.map(({ partitionIndex }) => partitionIndex)
-      if (cancel && wanted.length === 0) return yield* ClusterAdmin.stopMoves(client, topic, all)
-      return yield* ClusterAdmin.reassign(client, topic, wanted.length === 0 ? all : wanted, replicas)
+      if (cancel && wanted.length === 0) return yield* ClusterAdmin.cancelMoves(client, topic, all)
+      const refused = yield* ClusterAdmin.reassign(client, topic, wanted.length === 0 ? all : wanted, replicas)
+      return { cancelled: wanted, refused }
     })
   )
   const what = wanted.length === 0 ? topic : wanted.map((partition) => `${topic}-${partition}`).join(", ")
   const verb = wanted.length > 1 ? "move" : "moves"
-  return tell(parsed, refused, cancel ? `The moves of ${what} are stopped.` : `${what} ${verb} to ${text}.`)
+  return tell(parsed, refused, cancel ? sayCancelled(topic, cancelled) : `${what} ${verb} to ${text}.`)
 }
+
+const sayCancelled = (topic: string, partitions: ReadonlyArray<number>): string =>
+  partitions.length === 0
+    ? `${topic} has no move to cancel. Nothing has changed.`
+    : `Cancelled: ${partitions.map((partition) => `${topic}-${partition}`).join(", ")}. The original replicas are being restored; "cluster status" shows the progress.`
 
 /** As many replicas as asked for, on the nodes that have least; those that are there stay where they are. */
 async function resize(parsed: Parsed, topic: string, factor: number): Promise<number> {

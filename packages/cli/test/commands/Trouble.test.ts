@@ -140,8 +140,17 @@ describe("a topic of which one partition moves", () => {
   it("is stopped without a complaint about the others, unless they are named", async () => {
     await using cluster = await startCluster(moving)
     const cancel = ["cluster", "reassign", "t", "--cancel"]
-    expect(await cluster.run(...cancel)).toMatchObject({ code: 0, stdout: "The moves of t are stopped.\n" })
+    expect(await cluster.run(...cancel)).toMatchObject({ code: 0, stdout: expect.stringMatching(/^Cancelled: t-0\. /) })
     expect(await cluster.run(...cancel, "--partition", "1")).toMatchObject({ code: 1 })
+  })
+
+  it("is not reported as cancelled once the move has ended", async () => {
+    const partitions = [{ partitionIndex: 0, errorCode: ErrorCode.NO_REASSIGNMENT_IN_PROGRESS }]
+    await using cluster = await startCluster(({ apiKey }) =>
+      apiKey === AlterPartitionReassignmentsApi.key ? { responses: [{ name: "t", partitions }] } : undefined
+    )
+    const stdout = "t has no move to cancel. Nothing has changed.\n"
+    expect(await cluster.run("cluster", "reassign", "t", "--cancel")).toMatchObject({ code: 0, stdout })
   })
 
   it("says that this one does not get another number of replicas", async () => {

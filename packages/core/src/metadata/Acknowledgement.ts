@@ -28,6 +28,7 @@ export const acksOf = (command: Command, policy: MetadataAcks): MetadataAcks => 
     case "DeleteTopic":
     case "CreatePartitions":
     case "PartitionOps":
+    case "ResetPartition":
     case "AllocateProducerIds":
     case "CreateAcls":
     case "DeleteAcls":

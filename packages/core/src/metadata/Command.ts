@@ -122,6 +122,16 @@ export interface PartitionOps extends Identified {
   readonly ops: ReadonlyArray<PartitionOp>
 }
 
+/** Makes `node` the only replica and the leader of a partition whose replicas are all lost (`PartitionReset`). */
+export interface ResetPartition extends Identified {
+  readonly _tag: "ResetPartition"
+  readonly topicId: string
+  readonly partition: number
+  readonly expectedConfigVersion: number
+  readonly node: number
+  readonly directoryId: string
+}
+
 /** All of one resource's changes, or none. */
 export interface AlterConfigs extends Identified {
   readonly _tag: "AlterConfigs"
@@ -205,6 +215,7 @@ export type Command =
   | DeleteTopic
   | CreatePartitions
   | PartitionOps
+  | ResetPartition
   | AlterConfigs
   | AlterClientQuotas
   | AllocateProducerIds

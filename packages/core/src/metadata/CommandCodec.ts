@@ -60,7 +60,8 @@ const TAG = {
   DeleteAcls: 13,
   AlterScramCredentials: 14,
   PutDelegationToken: 15,
-  RemoveDelegationTokens: 16
+  RemoveDelegationTokens: 16,
+  ResetPartition: 17
 } as const satisfies Record<Command["_tag"], number>
 
 /** Versions that are read, by tag; 1 alone where nothing is said. */
@@ -112,6 +113,8 @@ const fieldsOf = (command: Command): ReadonlyArray<unknown> => {
       return [command.topicId, command.from, command.partitions.map(packPartition)]
     case "PartitionOps":
       return [command.ops.map(packOp)]
+    case "ResetPartition":
+      return [command.topicId, command.partition, command.expectedConfigVersion, command.node, command.directoryId]
     case "AlterConfigs":
       return [command.resourceType, command.resource, command.changes.map(({ name, op, value }) => [name, op, value])]
     case "AlterClientQuotas":
@@ -224,6 +227,8 @@ const commandOf = (tag: number, row: Row): Command => {
       return { _tag: "CreatePartitions", topicId: row.string(), from: row.number(), partitions: row.array(partitionOf) }
     case TAG.PartitionOps:
       return { _tag: "PartitionOps", ops: row.array(opOf) }
+    case TAG.ResetPartition:
+      return resetOf(row)
     case TAG.AlterConfigs:
       return {
         _tag: "AlterConfigs",
@@ -281,6 +286,15 @@ const opOf = (row: Row): PartitionOp => ({
   target: row.nullable(() => row.numbers()),
   countedDirectory: row.nullable(() => row.string()),
   ...(row.hasMore ? { pending: row.number() } : {})
+})
+
+const resetOf = (row: Row): Command => ({
+  _tag: "ResetPartition",
+  topicId: row.string(),
+  partition: row.number(),
+  expectedConfigVersion: row.number(),
+  node: row.number(),
+  directoryId: row.string()
 })
 
 const changeOf = (row: Row): ConfigChange => ({

@@ -11,7 +11,7 @@ import type { EndpointImage, MetadataImage } from "./MetadataImage.ts"
 const LISTENER = "chronik-commands"
 
 /** A command, or a new field of a command. `JointQuorum` is `PartitionOp.pending`. */
-type Gated = SecurityCommand["_tag"] | "JointQuorum"
+type Gated = SecurityCommand["_tag"] | "JointQuorum" | "ResetPartition"
 
 /** Raised with each release that adds commands. The first release had no number. */
 const LEVEL_OF: Readonly<Record<Gated, number>> = {
@@ -20,7 +20,8 @@ const LEVEL_OF: Readonly<Record<Gated, number>> = {
   AlterScramCredentials: 1,
   PutDelegationToken: 1,
   RemoveDelegationTokens: 1,
-  JointQuorum: 2
+  JointQuorum: 2,
+  ResetPartition: 2
 }
 
 export const KNOWN_COMMANDS: EndpointImage = {

@@ -21,6 +21,7 @@ import {
   type TopicImage
 } from "./MetadataImage.ts"
 import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
+import { resetPartition } from "./PartitionReset.ts"
 import { alterClientQuotas, alterConfigs, withTopic } from "./ReplayConfigs.ts"
 import { fenceNode, registerNode, unregisterNode } from "./ReplayNodes.ts"
 import { newPartitions, partitionOps } from "./ReplayPartitions.ts"
@@ -79,6 +80,8 @@ const apply = (image: MetadataImage, command: Command, endOffset: number): Outco
       return createPartitions(image, command, endOffset)
     case "PartitionOps":
       return partitionOps(image, command, endOffset)
+    case "ResetPartition":
+      return resetPartition(image, command, endOffset)
     case "AlterConfigs":
       return alterConfigs(image, command)
     case "AlterClientQuotas":

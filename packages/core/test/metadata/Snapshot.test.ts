@@ -287,6 +287,10 @@ describe("command bytes", () => {
     ],
     [{ _tag: "AllocateProducerIds", nodeId: 1, count: 1000 }, "950901c001cd03e8"],
     [{ _tag: "SetFeature", name: "f", level: 1 }, "950a01c0a16601"],
+    [
+      { _tag: "ResetPartition", topicId: "t", partition: 1, expectedConfigVersion: 2, node: 3, directoryId: "d" },
+      "981101c0a174010203a164"
+    ],
     [{ _tag: "CreateAcls", acls: [ACL] }, "940c01c091970204a174a6557365723a61a12a0303"],
     [{ _tag: "DeleteAcls", acls: [ACL] }, "940d01c091970204a174a6557365723a61a12a0303"],
     [

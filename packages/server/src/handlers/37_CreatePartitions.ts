@@ -50,9 +50,11 @@ export const make = Effect.gen(function* () {
       })
     }
     const assignments = asked.assignments === null ? null : asked.assignments.map(({ brokerIds }) => brokerIds)
+    // The ring continues from the place where the topic began, which differs from topic to topic.
+    const start = topic.partitions[0]!.stream - 1 + topic.partitions.length
     return decideCreatePartitions(
       { topic, count: asked.count, assignments },
-      { image, broker: store.brokerConfig(), start: topic.partitions.length }
+      { image, broker: store.brokerConfig(), start }
     )
   }
 

@@ -6,7 +6,7 @@
  *
  * The controller hands the leadership over, or gives a partition without a leader to the best replica that lives, whatever
  * `unclean.leader.election.enable` says. The answer waits until that one leads, at most for the request's timeout. A node on its own
- * leads whatever it holds: ELECTION_NOT_NEEDED.
+ * leads whatever it holds: ELECTION_NOT_NEEDED. The types of `ResetElection` reset the named partitions instead.
  * @see KIP-183, KIP-460
  */
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -16,9 +16,11 @@ import {
   type ElectLeadersRequest,
   type ElectLeadersResponse
 } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
+import { ResetElection } from "@chronik-effect/core/protocol/ResetElection.ts"
 import { Effect } from "effect"
 import { ControllerOrders, ORDERS_AT_ONCE } from "../metadata/ControllerOrders.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { resetPartition } from "../metadata/PartitionResets.ts"
 import type { Handler } from "./Handler.ts"
 
 type TopicResult = ElectLeadersResponse["replicaElectionResults"][number]
@@ -27,11 +29,17 @@ type PartitionResult = TopicResult["partitionResult"][number]
 const PREFERRED = 0
 const UNCLEAN = 1
 
+const isReset = (type: number): boolean => type === ResetElection.PLAN || type === ResetElection.EXECUTE
+
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const orders = yield* Effect.serviceOption(ControllerOrders)
   const elect = (topic: string, partition: number, electionType: number, timeoutMs: number) =>
     Effect.suspend(() => {
+      if (isReset(electionType)) {
+        const reset = resetPartition(store, topic, partition, electionType === ResetElection.EXECUTE)
+        return Effect.map(reset, ({ errorCode, message }) => result(partition, errorCode as ErrorCode, message))
+      }
       const judged = judge(store.image(), topic, partition, electionType)
       const isWanted =
         judged.errorCode === ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE ||
@@ -44,7 +52,8 @@ export const make = Effect.gen(function* () {
     api: ElectLeadersApi,
     handle: ({ electionType, topicPartitions, timeoutMs }) =>
       Effect.gen(function* () {
-        if (electionType !== PREFERRED && electionType !== UNCLEAN) return unknownType(electionType, topicPartitions)
+        const isKnown = isReset(electionType) ? topicPartitions !== null : [PREFERRED, UNCLEAN].includes(electionType)
+        if (!isKnown) return unknownType(electionType, topicPartitions)
         const asked = topicPartitions ?? everything(store.image())
         const replicaElectionResults = yield* Effect.forEach(asked, ({ topic, partitions }) =>
           Effect.map(

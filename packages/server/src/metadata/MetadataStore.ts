@@ -28,6 +28,7 @@ import { AskedOf } from "../observe/Recorder.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
 import type { WalFailed } from "../storage/wal/Wal.ts"
 import { type ListenerAddress, staticBrokerConfig } from "./BrokerSettings.ts"
+import { Creations } from "./Creations.ts"
 import { MetadataLog } from "./MetadataLog.ts"
 import {
   applyEntry,
@@ -67,6 +68,8 @@ export class MetadataStore extends Context.Service<
      * **Errors** `timeout` after `timeoutMs` (default 2,000): read the image once more, the command may have been applied.
      */
     readonly propose: (command: Command, timeoutMs?: number) => Effect.Effect<CommandResult, MetadataError>
+    /** Partitions that this node has proposed to create and that are not in the image yet. */
+    readonly partitionsInFlight: () => number
     /** Undefined for a node on its own. */
     readonly shared?: SharedStore | undefined
     /** The image of everything applied so far. Always current, never waits. */
@@ -143,12 +146,14 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   )
 
   const snapshot = yield* makeSnapshots(state, log, snapshotDue)
+  const creations = new Creations()
   return MetadataStore.of({
     propose: (command, timeoutMs = PROPOSE_TIMEOUT_MS) =>
       timed(
         measures,
         shared === undefined ? propose(state, mailbox, command, timeoutMs) : shared.propose(command, timeoutMs)
-      ),
+      ).pipe(creations.count(command)),
+    partitionsInFlight: () => creations.partitions,
     shared,
     image: () => state.image,
     awaitOffset: (endOffset) => Effect.suspend(() => state.reached(endOffset)),

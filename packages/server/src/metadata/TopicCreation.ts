@@ -32,7 +32,7 @@ export const decide = (store: MetadataStore["Service"], request: NewTopic): Effe
     const image = store.image()
     return decideCreateTopic(
       { ...request, topicId },
-      { image, broker: store.brokerConfig(), start: image.nextStream - 1 }
+      { image, broker: store.brokerConfig(), start: image.nextStream - 1 + store.partitionsInFlight() }
     )
   })
 

@@ -226,25 +226,52 @@ export const reassign = (
 ): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
   reassignAll(client, [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex, replicas })) }])
 
-/** Stops those of the partitions that move: that the others do not is no refusal. */
+/** Cancels the moves of these partitions. `cancelled`: those that had a move. The others are no error. */
+export const cancelMoves = (
+  client: KafkaClient,
+  topic: string,
+  partitions: ReadonlyArray<number>
+): Effect.Effect<{ cancelled: ReadonlyArray<number>; refused: ReadonlyArray<Refused> }, ClientError> => {
+  const asked = partitions.map((partitionIndex) => ({ partitionIndex, replicas: null }))
+  return Effect.map(alterReassignments(client, [{ name: topic, partitions: asked }]), (results) => ({
+    cancelled: results.filter(({ errorCode }) => errorCode === ErrorCode.NONE).map((one) => one.partitionIndex),
+    refused: refusalsOf(results.filter(({ errorCode }) => errorCode !== ErrorCode.NO_REASSIGNMENT_IN_PROGRESS))
+  }))
+}
+
+/** The refusals of `cancelMoves`. */
 export const stopMoves = (
   client: KafkaClient,
   topic: string,
   partitions: ReadonlyArray<number>
 ): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
-  reassignAll(
-    client,
-    [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex, replicas: null })) }],
-    ErrorCode.NO_REASSIGNMENT_IN_PROGRESS
-  )
+  Effect.map(cancelMoves(client, topic, partitions), ({ refused }) => refused)
 
 type AskedTopic = AlterPartitionReassignmentsRequest["topics"][number]
 
+interface ReassignmentResult {
+  readonly name: string
+  readonly partitionIndex: number
+  readonly errorCode: number
+  readonly errorMessage: string | null
+}
+
+const refusalsOf = (results: ReadonlyArray<ReassignmentResult>): ReadonlyArray<Refused> =>
+  results
+    .filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
+    .map(({ name, partitionIndex, errorCode, errorMessage }) =>
+      refusedOf(name, partitionIndex, errorCode, errorMessage)
+    )
+
 const reassignAll = (
   client: KafkaClient,
-  topics: ReadonlyArray<AskedTopic>,
-  harmless: number = ErrorCode.NONE
-): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
+  topics: ReadonlyArray<AskedTopic>
+): Effect.Effect<ReadonlyArray<Refused>, ClientError> => Effect.map(alterReassignments(client, topics), refusalsOf)
+
+const alterReassignments = (
+  client: KafkaClient,
+  topics: ReadonlyArray<AskedTopic>
+): Effect.Effect<ReadonlyArray<ReassignmentResult>, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
       const request = { timeoutMs: client.timeoutMs, topics }
@@ -253,13 +280,7 @@ const reassignAll = (
         const names = topics.map(({ name }) => name)
         return yield* brokerError(answer.errorCode, `Moving ${names.join(", ")}`, answer.errorMessage)
       }
-      return answer.responses.flatMap(({ name, partitions: told }) =>
-        told
-          .filter(({ errorCode }) => errorCode !== ErrorCode.NONE && errorCode !== harmless)
-          .map(({ partitionIndex, errorCode, errorMessage }) =>
-            refusedOf(name, partitionIndex, errorCode, errorMessage)
-          )
-      )
+      return answer.responses.flatMap(({ name, partitions }) => partitions.map((result) => ({ name, ...result })))
     })
   )
 

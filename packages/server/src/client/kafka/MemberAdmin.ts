@@ -47,7 +47,7 @@ const topicsOf = (partitions: ClusterStatus["partitions"]): string => {
 export const leavingProblem = ({ partitions }: ClusterStatus, node: number): string | undefined => {
   const stuck = partitions.filter(({ leader, replicas }) => leader < 0 && replicas.includes(node))
   if (stuck.length === 0) return undefined
-  return `Node ${node} cannot leave yet: partitions of ${topicsOf(stuck)} have no leader to copy from. Start the nodes that have them; where their disks are lost, delete the topic, or give up records with unclean.leader.election.enable=true if another replica lives.`
+  return `Node ${node} cannot leave yet: partitions of ${topicsOf(stuck)} have no leader to copy from. Start the nodes that have them. If their disks are lost, elect a surviving replica with unclean.leader.election.enable=true. If no replica survives, run "cluster reset-partition ${stuck[0]!.topic} --partition ${stuck[0]!.partition}". Both lose records.`
 }
 
 /** A sentence where topics would go on with fewer replicas without the node. `anyway`: how one says that they may. */

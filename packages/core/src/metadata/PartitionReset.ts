@@ -1,0 +1,133 @@
+/**
+ * Resetting a partition whose replicas are all lost. One node becomes its only replica and leads a new, unclean epoch with an empty
+ * log. An ordinary reassignment then restores the other replicas.
+ *
+ * `replay` checks the conditions again, so a replica that returns between the decision and the command is never discarded.
+ */
+import { Result } from "effect"
+import { ErrorCode } from "../model/ErrorCode.ts"
+import type { ReplicaId } from "../replication/Frame.ts"
+import type { ResetPartition } from "./Command.ts"
+import { type Decision, refuse } from "./Decide.ts"
+import { nodesWithout } from "./KnownCommands.ts"
+import { EMPTY_DELTA } from "./MetadataDelta.ts"
+import type { MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
+import { NO_NODE } from "./Move.ts"
+import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
+import { withTopic } from "./ReplayConfigs.ts"
+import { countedReplicas, isLive, learners, NO_LEARNERS } from "./Replicas.ts"
+import { isLeaving } from "./Standing.ts"
+
+export interface ResetPlan {
+  readonly command: ResetPartition
+  /** What is lost and what happens next, for the operator. */
+  readonly description: string
+}
+
+const isRemoved = (image: MetadataImage, node: number): boolean => {
+  const broker = image.brokers.get(node)
+  return broker === undefined || (broker.fenced && isLeaving(image, node))
+}
+
+/** A node that has registered with a new disk cannot register with its old one again (rule 18). */
+const isLost = (image: MetadataImage, { node, directoryId }: ReplicaId): boolean =>
+  isRemoved(image, node) || image.brokers.get(node)!.directoryId !== directoryId
+
+/** A learner on a running node holds a prefix of the lost log, which is better than nothing. */
+const survivingLearner = (image: MetadataImage, partition: PartitionImage): ReplicaId | undefined =>
+  learners(partition).find((learner) => isLive(image.brokers, learner))
+
+/** Why the partition must not be reset: a replica may still have records. */
+const obstacle = (image: MetadataImage, partition: PartitionImage): string | undefined => {
+  const awaited = learners(partition).filter((learner) => !isLive(image.brokers, learner))
+  const holder = [...countedReplicas(partition), ...awaited].find((replica) => !isLost(image, replica))
+  if (holder === undefined) return undefined
+  const { node } = holder
+  if (!isLive(image.brokers, holder)) {
+    return `Node ${node} is down and may return with its replica. Start it. If its disk is lost, start it with an empty disk or run "cluster remove-node ${node}", and then try again.`
+  }
+  const hint = partition.leader === -1 ? " To elect that replica, set unclean.leader.election.enable=true." : ""
+  return `Node ${node} is running and has a replica, so the partition is not lost.${hint}`
+}
+
+/** The replicas that the partition has, or is moving to. */
+const wantedOf = ({ replicas, target }: PartitionImage): ReadonlyArray<number> =>
+  target.length > 0 ? target : replicas
+
+export const decideReset = (
+  image: MetadataImage,
+  topic: TopicImage,
+  partition: PartitionImage
+): Decision<ResetPlan> => {
+  const problem = obstacle(image, partition)
+  if (problem !== undefined) return refuse(ErrorCode.ELECTION_NOT_NEEDED, problem)
+  // A dead node cannot be removed before this partition is reset, so its release must not block the reset.
+  const old = nodesWithout(image, { _tag: "ResetPartition" }).filter((node) => !isRemoved(image, node))
+  if (old.length > 0) {
+    return refuse(ErrorCode.UNSUPPORTED_VERSION, `Upgrade these nodes first, which cannot reset a partition: ${old}.`)
+  }
+  const usable = image.liveBrokers().flatMap(({ nodeId }) => (isLeaving(image, nodeId) ? [] : [nodeId]))
+  const learner = survivingLearner(image, partition)?.node
+  const node =
+    learner ?? wantedOf(partition).find((one) => usable.includes(one)) ?? usable[partition.stream % usable.length]
+  if (node === undefined) {
+    return refuse(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "No running node can take the partition. Start a node.")
+  }
+  const causes = countedReplicas(partition).map((lost) =>
+    isRemoved(image, lost.node) ? `node ${lost.node} was removed` : `node ${lost.node} has a new disk`
+  )
+  const outcome =
+    learner === undefined
+      ? `All records are lost. The partition restarts at offset 0 on node ${node}.`
+      : `Node ${node} has an incomplete copy from a reassignment. The partition continues from it, and later records are lost.`
+  return Result.succeed({
+    command: {
+      _tag: "ResetPartition",
+      topicId: topic.topicId,
+      partition: partition.partition,
+      expectedConfigVersion: partition.configVersion,
+      node,
+      directoryId: image.brokers.get(node)!.directoryId
+    },
+    description: `No complete replica is left: ${causes.join(", ")}. ${outcome}`
+  })
+}
+
+export const resetPartition = (image: MetadataImage, command: ResetPartition, endOffset: number): Outcome => {
+  const { node, directoryId } = command
+  const topic = image.topicById(command.topicId)
+  const before = topic?.partitions[command.partition]
+  if (topic === undefined || before === undefined) {
+    return rejected(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The topic has been deleted.")
+  }
+  const problem = obstacle(image, before)
+  if (problem !== undefined) return rejected(ErrorCode.ELECTION_NOT_NEEDED, problem)
+  const learner = survivingLearner(image, before)?.node ?? node
+  if (before.configVersion !== command.expectedConfigVersion || learner !== node || !isLive(image.brokers, command)) {
+    return rejected(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "The partition or its nodes have changed. Try again.")
+  }
+  const wanted = wantedOf(before)
+  const isComplete = wanted.length === 1 && wanted[0] === node
+  const after: PartitionImage = {
+    ...before,
+    replicas: [node],
+    directories: [directoryId],
+    isr: [node],
+    leader: node,
+    leaderEpoch: before.leaderEpoch + 1,
+    unclean: true,
+    configVersion: before.configVersion + 1,
+    adding: [],
+    addedAt: NO_LEARNERS,
+    removing: wanted.includes(node) ? [] : [node],
+    target: isComplete ? [] : wanted,
+    move: isComplete ? undefined : { original: wanted, pending: NO_NODE, settled: true },
+    electedAt: endOffset
+  }
+  const changed = { ...topic, partitions: topic.partitions.map((one) => (one === before ? after : one)) }
+  return {
+    fields: withTopic(image, changed),
+    delta: { ...EMPTY_DELTA, partitionsChanged: [{ topic: changed, partition: command.partition }] },
+    result: APPLIED
+  }
+}

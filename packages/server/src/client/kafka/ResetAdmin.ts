@@ -1,0 +1,39 @@
+/** Resets a partition whose replicas are all lost. Only chronik-effect supports this request. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
+import { ResetElection } from "@chronik-effect/core/protocol/ResetElection.ts"
+import * as Effect from "effect/Effect"
+import { brokerError, type ClientError } from "./ClientError.ts"
+import type { KafkaClient } from "./KafkaClient.ts"
+
+export interface ResetOutcome {
+  /** False: the cluster rejected the request. */
+  readonly accepted: boolean
+  /** What is lost, or why the request was rejected. */
+  readonly message: string
+}
+
+const UNSUPPORTED = "This broker cannot reset a partition. Upgrade all nodes to the current chronik-effect."
+
+/** Without `execute` nothing changes. */
+export const resetPartition = (
+  client: KafkaClient,
+  topic: string,
+  partition: number,
+  execute: boolean
+): Effect.Effect<ResetOutcome, ClientError> =>
+  client.atController((connection) =>
+    Effect.gen(function* () {
+      const electionType = execute ? ResetElection.EXECUTE : ResetElection.PLAN
+      const topicPartitions = [{ topic, partitions: [partition] }]
+      const request = { electionType, topicPartitions, timeoutMs: client.timeoutMs }
+      const answer = yield* connection.request(ElectLeadersApi, request, client.timeoutMs)
+      if (answer.errorCode === ErrorCode.INVALID_REQUEST) return { accepted: false, message: UNSUPPORTED }
+      const result = answer.replicaElectionResults[0]?.partitionResult[0]
+      if (answer.errorCode !== ErrorCode.NONE || result?.errorMessage == null) {
+        const errorCode = answer.errorCode || result?.errorCode || ErrorCode.UNKNOWN_SERVER_ERROR
+        return yield* brokerError(errorCode, `Resetting ${topic}-${partition}`)
+      }
+      return { accepted: result.errorCode === ErrorCode.NONE, message: result.errorMessage }
+    })
+  )

@@ -1,0 +1,25 @@
+/**
+ * Counts the partitions of the creations that this node has proposed and that have not ended. Placement continues behind them.
+ * Otherwise all topics that are decided on the same image would start on the same node.
+ */
+import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import { Effect } from "effect"
+
+export class Creations {
+  partitions = 0
+
+  /** Wraps the proposal of `command`. */
+  count(command: Command): <A, E>(proposal: Effect.Effect<A, E>) => Effect.Effect<A, E> {
+    if (command._tag !== "CreateTopic" && command._tag !== "CreatePartitions") return (proposal) => proposal
+    const add = (sign: number) =>
+      Effect.sync(() => {
+        this.partitions += sign * command.partitions.length
+      })
+    return (proposal) =>
+      Effect.acquireUseRelease(
+        add(1),
+        () => proposal,
+        () => add(-1)
+      )
+  }
+}
