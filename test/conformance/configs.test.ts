@@ -33,8 +33,9 @@ const DIFFERENT: Readonly<Record<string, string>> = {
   "listener.security.protocol.map": "the protocols of this node's own listeners, fixed at the start",
   listeners: "on this machine unless told otherwise, fixed at the start",
   "log.dir": "our own directory",
-  "ssl.keystore.type": "stores of Java's are not read",
-  "ssl.truststore.type": "stores of Java's are not read",
+  "ssl.endpoint.identification.algorithm": "the authority and the cluster secret identify a node",
+  "ssl.keystore.type": "the format is detected",
+  "ssl.truststore.type": "the format is detected",
   "socket.listen.backlog.size": "clients that all come back at once are not turned away",
   "process.roles": "every node is a broker; the voters are the controllers",
   "sasl.enabled.mechanisms": "no Kerberos"

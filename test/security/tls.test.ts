@@ -257,20 +257,14 @@ describe("a key in another form", () => {
     expect((await create("by-nobody", "JKS")).stderr).toContain("ssl.keystore.type=PKCS12")
   })
 
-  it.skipIf(opensslIsMissing)("is refused with the way out: old PKCS12, and stores of Java's", async () => {
-    openssl("pkcs12", "-export", "-legacy", "-in", "broker.pem", "-out", "old.p12", "-passout", "pass:secret")
-    const old = { "ssl.keystore.location": join(directory, "old.p12"), "ssl.keystore.password": "secret" }
-    await expect(start(old)).rejects.toThrow("openssl pkcs12 -legacy -in STORE -out broker.pem")
-    const java = join(directory, "store.jks")
-    writeFileSync(java, new Uint8Array([0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2]))
+  it("is refused with the command that converts it, if the store cannot be read", async () => {
+    const java = join(directory, "store.jceks")
+    writeFileSync(java, new Uint8Array([0xce, 0xce, 0xce, 0xce, 0, 0, 0, 2]))
     await expect(start({ "ssl.keystore.location": java })).rejects.toThrow(
       `keytool -importkeystore -srckeystore ${java}`
     )
-    await expect(start({ "ssl.keystore.type": "JKS" })).rejects.toThrow("keytool -importkeystore")
-    const trusted = (file: string) =>
-      start({ "ssl.keystore.location": path("broker"), "ssl.truststore.location": file })
-    await expect(trusted(java)).rejects.toThrow(`keytool -list -rfc -keystore ${java}`)
-    await expect(trusted(join(directory, "old.p12"))).rejects.toThrow("-nokeys -out ca.pem")
+    const trusted = start({ "ssl.keystore.location": path("broker"), "ssl.truststore.location": java })
+    await expect(trusted).rejects.toThrow(`keytool -list -rfc -keystore ${java}`)
   })
 })
 

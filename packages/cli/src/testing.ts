@@ -11,6 +11,7 @@
  *
  * Plain promises and no type of Effect: a caller needs to know nothing about it.
  */
+import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
 import { type Durability, defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import { explainStart } from "./commands/Explain.ts"
@@ -85,16 +86,14 @@ export async function startBroker(options: BrokerOptions = {}): Promise<Broker> 
   }
 }
 
-const jaasUser = ([name, password]: readonly [string, string]): string =>
-  `user_${name}="${password.replace(/["\\]/g, "\\$&")}"`
-
 function valuesOf(options: BrokerOptions): NodeConfigValues {
   const broker = new Map<string, string>()
   for (const [name, value] of Object.entries(options.config ?? {})) {
     applyBrokerSetting(name, String(value), "config", broker)
   }
   const users = Object.entries(options.users ?? {})
-  if (users.length > 0) broker.set("sasl.jaas.config", users.map(jaasUser).join(" "))
+  if (users.length > 0)
+    broker.set("sasl.jaas.config", jaasText(users.map(([name, password]) => [`user_${name}`, password])))
   const host = options.host ?? defaultNodeConfig.host
   const listener = { name: "CLIENTS", host, port: options.port ?? 0, protocol: "SASL_PLAINTEXT" } as const
   const durability: Durability = options.dataDir === undefined ? "ephemeral" : (options.durability ?? "durable")

@@ -1,3 +1,4 @@
+import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { Context, Effect, Layer } from "effect"
 import * as AccessControl from "./access/AccessControl.ts"
 import { Deadlines } from "./actor/Deadlines.ts"
@@ -24,8 +25,10 @@ import { memoryBytes, openFilesMax } from "./io/Host.ts"
 import { MetadataLog, START_BLOCKS } from "./metadata/MetadataLog.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { METADATA_STREAM } from "./metadata/RaftFrames.ts"
+import { layerStoreChanges } from "./metadata/StoreChanges.ts"
 import { AdminPort } from "./network/AdminPort.ts"
-import { makeCertificates } from "./network/Certificates.ts"
+import { makeListenerCertificates } from "./network/Certificates.ts"
+import { connectionLimitsOf } from "./network/ConnectionLimits.ts"
 import { KafkaListener } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import { EventLog, Events } from "./observe/EventLog.ts"
@@ -118,7 +121,7 @@ const makeStarted = Effect.gen(function* () {
       advertisedHost: advertised.host,
       advertisedPort: advertised.port,
       listeners: listeners.map(({ name, protocol, host, port, advertised }) => {
-        const open = isOpen({ host, protocol }, config.broker.text("ssl.client.auth") ?? "none")
+        const open = isOpen({ host, protocol }, clientAuthOf(config.broker, { name, protocol }))
         return { name, protocol, host, port, advertised, open }
       }),
       admin,
@@ -176,11 +179,7 @@ const layerListener = (broker: NodeConfigShape["broker"], descriptors: Descripto
       KafkaListener.layerOnPort({
         drainMs: DRAIN_MS,
         requestBytesMax: broker.integer("socket.request.max.bytes"),
-        connectionLimits: () => ({
-          connectionsMax: metadata.brokerConfig().integer("max.connections"),
-          connectionsPerIpMax: metadata.brokerConfig().integer("max.connections.per.ip"),
-          descriptors
-        }),
+        connectionLimits: () => ({ ...connectionLimitsOf(metadata.brokerConfig()), descriptors }),
         connectionsMaxIdleMs: broker.integer("connections.max.idle.ms"),
         strangerBytesMax: broker.integer("sasl.server.max.receive.size")
       })
@@ -190,12 +189,12 @@ const layerListener = (broker: NodeConfigShape["broker"], descriptors: Descripto
 /** Node's TLS is loaded only where a listener speaks it. */
 const layerPort = (config: NodeConfigShape) => {
   const backlog = config.broker.integer("socket.listen.backlog.size")
-  if (!config.listeners.some(({ protocol }) => usesTls(protocol)))
-    return KafkaPort.layerOf(config.listeners, { backlog })
+  const withTls = config.listeners.filter(({ protocol }) => usesTls(protocol))
+  const named = Effect.forEach(withTls, (listener) =>
+    Effect.map(makeListenerCertificates(config, listener), (made) => [listener.name, made] as const)
+  )
   return Layer.unwrap(
-    Effect.map(makeCertificates(config), (certificates) =>
-      KafkaPort.layerOf(config.listeners, { backlog, certificates })
-    )
+    Effect.map(named, (all) => KafkaPort.layerOf(config.listeners, { backlog, certificates: new Map(all) }))
   )
 }
 
@@ -372,7 +371,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(Replicas),
     Layer.provideMerge(Layer.merge(Connections, layerClusterEvents)),
     Layer.provideMerge(Logs),
-    Layer.provideMerge(Metadata),
+    Layer.provideMerge(layerStoreChanges.pipe(Layer.provideMerge(Metadata))),
     Layer.provideMerge(Storage),
     Layer.provideMerge(Base),
     Layer.provideMerge(Observed)

@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import type { Parsed } from "../args/Command.ts"
 import { renderTable } from "../render/table.ts"
+import { isSecret } from "../settings/BrokerSettings.ts"
 import { SETTINGS } from "../settings/Setting.ts"
 import { settle } from "../settings/Sources.ts"
 import { print, switched } from "./Flags.ts"
@@ -31,6 +32,9 @@ export async function configPrint(parsed: Parsed): Promise<number> {
     const origin = origins.get(name) ?? (set === undefined ? "default" : from("default-partitions"))
     const value = set !== undefined && definition.type === "password" ? "(hidden)" : set
     lines.push({ name, value: value ?? definition.default ?? "", from: origin })
+  }
+  for (const [name, value] of values.broker) {
+    if (!BROKER_CONFIGS.has(name)) lines.push({ name, value: isSecret(name) ? "(hidden)" : value, from: from(name) })
   }
   if (switched(parsed, "json")) print(JSON.stringify(lines))
   else {

@@ -5,6 +5,9 @@
  */
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { invalidReason } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { hasPlaceholder } from "@chronik-effect/core/config/ConfigProviders.ts"
+import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { isAboutSecurity, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { didYouMean } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
@@ -18,24 +21,21 @@ const OURS: ReadonlyMap<string, string> = new Map([
   ["broker.id", "--node-id"]
 ])
 
-/** Kafka gives each listener users of its own; here all are users of the node. Those of SCRAM are kept in the cluster. */
-const OF_ONE_LISTENER = /^listener\.name\.[^.]+\.(plain|scram-sha-256|scram-sha-512)\.sasl\.jaas\.config$/i
-
 /** A name of Kafka's `server.properties`, whether it is set by that name here or not. */
-export const isKafkaName = (name: string): boolean =>
-  BROKER_CONFIGS.has(name) || OURS.has(name) || OF_ONE_LISTENER.test(name)
+export const isKafkaName = (name: string): boolean => BROKER_CONFIGS.has(name) || name.startsWith("listener.name.")
 
 export const isSecret = (name: string): boolean =>
-  BROKER_CONFIGS.get(name)?.type === "password" || OF_ONE_LISTENER.test(name)
+  (definitionOf(name)?.type ?? (/password|passphrase|secret/.test(name) ? "password" : "")) === "password"
 
-/** Checks one name and value and puts it into `broker`; throws a sentence. */
-export function applyBrokerSetting(given: string, written: string, where: string, broker: Map<string, string>): void {
-  const name = OF_ONE_LISTENER.test(given) ? "sasl.jaas.config" : given
+/**
+ * Puts one broker config into `broker`; throws a sentence about an unknown name or an invalid value. Security settings and values with
+ * placeholders are checked later, all together (`core/config/SettingReview.ts`).
+ */
+export function applyBrokerSetting(name: string, written: string, where: string, broker: Map<string, string>): void {
   const text = plainAmount(name, written)
   const ours = OURS.get(name)
   if (ours !== undefined) throw usage(`${where}: the broker config "${name}" is set with ${ours} here.`)
-  const definition = BROKER_CONFIGS.get(name)
-  if (definition === undefined) {
+  if (verdictOf(name, text).kind === "unknown") {
     const ofTopics = TOPIC_CONFIGS.get(name)?.synonyms[0]
     const hint =
       ofTopics === undefined
@@ -43,10 +43,10 @@ export function applyBrokerSetting(given: string, written: string, where: string
         : ` That is a topic's; for all topics it is "${ofTopics.name}".`
     throw usage(`${where}: there is no broker config "${name}".${hint}`)
   }
-  const reason = invalidReason(definition, text)
+  const definition = isAboutSecurity(name) || hasPlaceholder(text) ? undefined : BROKER_CONFIGS.get(name)
+  const reason = definition === undefined ? undefined : invalidReason(definition, text)
   if (reason !== undefined) throw usage(`${where}: ${reason}.`)
-  const before = name === given ? undefined : broker.get(name)
-  broker.set(name, before === undefined ? text.trim() : `${before} ${text.trim()}`)
+  broker.set(name, text.trim())
 }
 
 /** `CHRONIK_BROKER_LOG_RETENTION_MS` → `log.retention.ms`: a variable cannot hold dots. */

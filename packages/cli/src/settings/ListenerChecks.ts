@@ -1,10 +1,15 @@
-/** Settings of listeners that only make sense together. */
+/** Listeners and broker configs that can only be judged together, when all sources have been read. */
+import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
+import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { reviewBroker } from "@chronik-effect/server/config/BrokerReview.ts"
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
+import { didYouMean } from "../args/Suggest.ts"
 import type { Settling } from "./Settling.ts"
 
-export function checkListeners(values: NodeConfigValues, { draft, problems }: Settling): void {
+export function checkListeners(values: NodeConfigValues, settling: Settling): void {
+  const { draft, origins, problems, warnings } = settling
   const several = values.listeners !== undefined || values.broker.has("listeners")
   if (several && (draft.kafkaPort !== undefined || draft.advertised !== undefined)) {
     const flag = draft.kafkaPort === undefined ? "--advertised-addr" : "--kafka-port"
@@ -12,6 +17,25 @@ export function checkListeners(values: NodeConfigValues, { draft, problems }: Se
       `${flag} is about the one listener that a node has unless it is given others, and here others are given: put the address there.`
     )
   }
-  const listeners = listenersOf(values, values.broker)
-  if (Result.isFailure(listeners)) problems.push(listeners.failure)
+  if (origins.has("tls-client-ca") && draft.broker.get("ssl.client.auth") === "required")
+    requireCertificatesWithSasl(values, settling)
+  const review = reviewBroker(values, settling.surroundings)
+  if (Result.isFailure(review.listeners)) problems.push(review.listeners.failure)
+  for (const { name, message } of review.problems) {
+    const hint = message.includes("no such broker config") ? didYouMean(name, BROKER_CONFIGS.keys()) : ""
+    problems.push(`${origins.has(name) ? `In ${origins.get(name)}: ` : ""}${message}${hint}`)
+  }
+  warnings.push(...review.warnings)
+  if (review.harmless.length > 0)
+    warnings.push(`These broker configs have no effect here: ${review.harmless.join(", ")}.`)
+}
+
+/** Unlike Kafka's `ssl.client.auth`, `--tls-client-ca` applies to SASL_SSL listeners too. */
+function requireCertificatesWithSasl(values: NodeConfigValues, { draft, origins }: Settling): void {
+  for (const { name, protocol } of Result.getOrElse(listenersOf(values, values.broker), () => [])) {
+    const key = listenerKey(name, "ssl.client.auth")
+    if (protocol !== "SASL_SSL" || draft.broker.has(key)) continue
+    draft.broker.set(key, "required")
+    origins.set(key, origins.get("tls-client-ca")!)
+  }
 }

@@ -2,11 +2,14 @@
  * Kafka's own `server.properties` as settings of this node: what has another name here is translated, broker configs are taken as
  * they are, and what has no meaning here is named once. Security that is asked for and cannot be given is refused, never ignored.
  */
+import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
+import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
+import { KERBEROS_KEY, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
 import { DEFAULT_LISTENER, listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import * as Result from "effect/Result"
 import { usage } from "../CliFailure.ts"
-import { applyBrokerSetting, isKafkaName } from "./BrokerSettings.ts"
+import { applyBrokerSetting } from "./BrokerSettings.ts"
 import { parseProperties } from "./Properties.ts"
 import { settingByName } from "./Setting.ts"
 import { attempt, type Settling } from "./Settling.ts"
@@ -45,8 +48,32 @@ function applyListeners(all: ReadonlyMap<string, KafkaProperty>, source: string,
   }
 }
 
-/** Refused rather than left out: whoever wrote them counts on them. */
-const PROTECTION = /^(authorizer\.class\.name|sasl\..*|ssl\.(keystore|truststore|client\.auth).*)$/
+/** Their values are needed at once. Placeholders in all others are resolved when the node starts. */
+const EARLY_KEYS = [...LISTENER_KEYS, "log.dirs", "log.dir", "node.id", "broker.id"]
+
+function resolveEarly(properties: Map<string, KafkaProperty>, { draft, surroundings }: Settling): void {
+  const values = new Map([
+    ...draft.broker,
+    ...Array.from(properties.values(), ({ name, value }) => [name, value] as const)
+  ])
+  for (const property of EARLY_KEYS.flatMap((name) => properties.get(name) ?? [])) {
+    const value = resolvePlaceholders(property.name, property.value, values, surroundings)
+    if (Result.isFailure(value)) throw usage(`In ${property.origin}: ${value.failure}`)
+    properties.set(property.name, { ...property, value: value.success })
+  }
+}
+
+/** A line without a dotted name is probably part of a key or a password whose line break was not escaped. */
+const nameToShow = (name: string): string =>
+  /^[\w-]+(\.[\w-]+)+$|^[a-z]{1,12}$/.test(name) ? name : "(a line that is not a property)"
+
+/** An empty value is the same as none, except that it switches off the check of host names for one listener. */
+const isUnset = (name: string, value: string): boolean =>
+  value.trim() === "" && !/^listener\..*\.ssl\.endpoint\.identification\.algorithm$/.test(name)
+
+/** Keys of Kerberos are passed on: whether they are harmless depends on the enabled mechanisms. */
+const isIgnored = (name: string, value: string): boolean =>
+  !BROKER_CONFIGS.has(name) && !KERBEROS_KEY.test(name) && ["harmless", "unknown"].includes(verdictOf(name, value).kind)
 
 /** One of Kafka's properties, from a file or a variable. */
 export interface KafkaProperty {
@@ -70,30 +97,30 @@ export const propertiesOfFile = (path: string, text: string): ReadonlyArray<Kafk
 export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source: string, settling: Settling): void {
   const { draft, origins } = settling
   const properties = new Map(given.map((property) => [property.name, property]))
+  attempt(settling, () => resolveEarly(properties, settling))
   attempt(settling, () => applyListeners(properties, source, settling))
-  const ignored: Array<string> = []
+  const ignored = new Set<string>()
   for (const { name, value, where, origin } of properties.values()) {
     const set = (setting: string) => {
       settingByName.get(setting)!.read(value, where, draft)
       origins.set(setting, origin)
     }
-    if (value.trim() === "" || LISTENER_KEYS.includes(name)) continue
+    if (name === "controller.listener.names" && value.trim() !== "") draft.broker.set(name, value.trim())
+    if (LISTENER_KEYS.includes(name)) continue
+    if (isUnset(name, value)) continue
     attempt(settling, () => {
       if (name === "log.dirs" || name === "log.dir") {
         if (value.includes(",")) throw usage(`${where} names several directories, and a node has one: leave one there.`)
         set("data-dir")
       } else if (name === "node.id" || name === "broker.id") set("node-id")
-      else if (isKafkaName(name)) {
+      else if (isIgnored(name, value)) ignored.add(nameToShow(name))
+      else {
         applyBrokerSetting(name, value, where, draft.broker)
         origins.set(name, origin)
-      } else if (PROTECTION.test(name)) {
-        throw usage(
-          `${where} asks for protection that this version does not have: remove it if the node may do without.`
-        )
-      } else ignored.push(name)
+      }
     })
   }
-  if (ignored.length > 0) {
-    settling.warnings.push(`These lines of ${source} mean nothing to chronik-effect: ${ignored.join(", ")}.`)
+  if (ignored.size > 0) {
+    settling.warnings.push(`These lines of ${source} mean nothing to chronik-effect: ${[...ignored].join(", ")}.`)
   }
 }

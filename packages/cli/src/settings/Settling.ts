@@ -1,14 +1,30 @@
 /** The state of reading a node's settings from all sources. Problems are collected, so that one start reports all of them. */
+import type { Surroundings } from "@chronik-effect/core/config/ConfigProviders.ts"
+import * as Result from "effect/Result"
 import { CliFailure, usage } from "../CliFailure.ts"
 import type { Draft } from "./Setting.ts"
 
 export interface Settling {
   readonly draft: Draft
+  /** For placeholders and JAAS files. */
+  readonly surroundings: Surroundings
   readonly warnings: Array<string>
   /** The source of each value, by the name of the setting or of the broker config. */
   readonly origins: Map<string, string>
   /** One sentence per rejected setting. Any entry fails the start. */
   readonly problems: Array<string>
+}
+
+export const newSettling = (env: Surroundings["env"], readFile: (path: string) => string): Settling => {
+  const readText = (path: string) =>
+    Result.try({ try: () => readFile(path), catch: (error) => (error as Error).message.replace(/\.$/, "") })
+  return {
+    draft: { broker: new Map() },
+    surroundings: { env, readText },
+    warnings: [],
+    origins: new Map(),
+    problems: []
+  }
 }
 
 /** Runs one step. A `CliFailure` is recorded as a problem, and reading continues. */

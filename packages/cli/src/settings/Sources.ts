@@ -19,7 +19,7 @@ import { checkPeers, peerHostOf, secretsOf } from "./PeerChecks.ts"
 import { areProperties } from "./Properties.ts"
 import { applyKafkaProperties, propertiesOfFile } from "./ServerProperties.ts"
 import { SETTINGS, type Setting, settingByName, variableOf } from "./Setting.ts"
-import { attempt, type Settling, throwProblems } from "./Settling.ts"
+import { attempt, newSettling, type Settling, throwProblems } from "./Settling.ts"
 
 export interface SourceInput {
   /** By flag name, as the command line gave them; `set` holds the `name=value` pairs and `config` the file. */
@@ -45,7 +45,7 @@ const OTHER_VARIABLES = ["CHRONIK_CONFIG", "CHRONIK_BOOTSTRAP_SERVER", "CHRONIK_
 
 /** Puts the three sources together. Throws a `CliFailure` that lists all rejected broker configs. */
 export function settle(input: SourceInput): Settled {
-  const settling: Settling = { draft: { broker: new Map() }, warnings: [], origins: new Map(), problems: [] }
+  const settling = newSettling(input.env, (file) => readFile(file, input))
   const path = input.flags.get("config")?.[0] ?? given(input.env, "CHRONIK_CONFIG")
   if (path !== undefined) applyFile(path, readFile(atHome(path, input.env), input), settling)
   applyEnvironment(input.env, settling)

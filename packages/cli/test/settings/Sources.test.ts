@@ -151,8 +151,8 @@ describe("what people type", () => {
   })
 
   it.each([
-    ["sasl.kerberos.service.name=kafka", "protection"],
-    ["ssl.keystore.type=JKS", "PEM, PKCS12"],
+    ["principal.builder.class=com.example.Builder", "cannot load"],
+    ["ssl.keystore.type=PKCS11", "PEM, PKCS12, JKS"],
     ["log.dirs=/a,/b", "several directories"],
     ["authorizer.class.name=x", "must be one of"]
   ])("refuses %s instead of leaving it out", (line, expected) => {

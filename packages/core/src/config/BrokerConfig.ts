@@ -9,6 +9,7 @@ import * as Result from "effect/Result"
 import { BROKER_CONFIGS, CLUSTER_DEFAULTS } from "./BrokerConfigDefinitions.ts"
 import { brokerRulesProblem } from "./BrokerRules.ts"
 import { booleanOf, integerOf, invalidReason, listElements } from "./ConfigDefinition.ts"
+import { definitionOf } from "./ListenerConfig.ts"
 
 /** Some defaults differ: a lone broker in development starts groups at once and has no replicas to ask for. */
 export type BrokerProfile = "standalone" | "cluster"
@@ -120,7 +121,7 @@ export const makeBrokerConfig = (
   const problems: Array<string> = []
   const kept = new Map<string, string>()
   for (const [name, value] of values) {
-    const definition = BROKER_CONFIGS.get(name)
+    const definition = definitionOf(name)
     if (definition === undefined) {
       problems.push(`${name} is not a broker config that chronik-effect knows: check the spelling, or leave it out.`)
       continue

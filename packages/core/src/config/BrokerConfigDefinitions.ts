@@ -13,18 +13,14 @@ import { SECURITY_CONFIGS } from "./BrokerSecurityConfigs.ts"
 import { TLS_CONFIGS } from "./BrokerTlsConfigs.ts"
 import { TRANSACTION_CONFIGS } from "./BrokerTransactionConfigs.ts"
 import { ALONE, CLUSTER_WIDE, type ConfigDefinition, define, definitionTable, KEPT } from "./ConfigDefinition.ts"
+import { connectionOverrides } from "./ConnectionOverrides.ts"
 
 const MIB = 1024 * 1024
 
 const GENERAL: ReadonlyArray<ConfigDefinition> = [
   define("node.id", "int", null, "Id of this node, unique in its cluster.", { min: 0 }),
   define("broker.id", "int", -1, "Older name of node.id.", { min: -1 }),
-  define(
-    "process.roles",
-    "list",
-    "broker,controller",
-    `${KEPT}Every node is a broker; the voters are the controllers.`
-  ),
+  define("process.roles", "list", "broker,controller", "Every node is a broker; the voters are the controllers."),
   define("broker.rack", "string", null, "Rack of this node: the replicas of a partition are spread over racks."),
   define(
     "listeners",
@@ -55,7 +51,12 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
   define("num.network.threads", "int", 3, KEPT, { min: 1, ...CLUSTER_WIDE }),
   define("num.recovery.threads.per.data.dir", "int", 2, KEPT, { min: 1, ...CLUSTER_WIDE }),
   define("num.replica.fetchers", "int", 1, KEPT, { min: 1, ...CLUSTER_WIDE }),
-  define("inter.broker.listener.name", "string", null, KEPT),
+  define(
+    "inter.broker.listener.name",
+    "string",
+    null,
+    "The listener whose key store and trust store nodes use with each other."
+  ),
   define(
     "security.inter.broker.protocol",
     "string",
@@ -121,8 +122,12 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     "max.connections.per.ip.overrides",
     "string",
     "",
-    `${KEPT}All addresses have the limit max.connections.per.ip.`,
-    CLUSTER_WIDE
+    "Limits for single addresses instead of max.connections.per.ip: 10.0.0.1:200,[::1]:0.",
+    {
+      ...CLUSTER_WIDE,
+      check: (text) =>
+        connectionOverrides(text) === undefined ? "Write IP addresses with limits: 10.0.0.1:200,[::1]:0" : undefined
+    }
   ),
   define("max.connection.creation.rate", "int", 2_147_483_647, KEPT, { min: 0, ...CLUSTER_WIDE }),
   define("max.request.partition.size.limit", "int", 2000, "Most partitions in one answer of DescribeTopicPartitions.", {

@@ -50,7 +50,12 @@ export const LOGIN_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "How long keys from an address are taken for the current ones."
   ),
   define("sasl.oauthbearer.expected.issuer", "string", null, "Who must have made a token (its claim iss)."),
-  define("sasl.oauthbearer.expected.audience", "list", "", "For whom a token must be (its claim aud): one of these."),
+  define(
+    "sasl.oauthbearer.expected.audience",
+    "list",
+    "",
+    "For whom a token must be (its claim aud): one of these. If empty, a token must have no audience."
+  ),
   define("sasl.oauthbearer.sub.claim.name", "string", "sub", "The claim of a token that is the user's name."),
   define(
     "sasl.oauthbearer.clock.skew.seconds",

@@ -73,13 +73,12 @@ const SHOWN_LENGTH_MAX = 249
  * **Gotchas** an unset value (`null`) is the caller's matter: for SET it is an INVALID_REQUEST, not an INVALID_CONFIG.
  */
 export const invalidReason = (definition: ConfigDefinition, text: string): string | undefined => {
+  const value = definition.type === "password" ? "[hidden]" : shown(text)
   if (isTooLong(text)) {
-    return `Invalid value ${shown(text)} for configuration ${definition.name}: Value has more than ${VALUE_BYTES_MAX} bytes`
+    return `Invalid value ${value} for configuration ${definition.name}: Value has more than ${VALUE_BYTES_MAX} bytes`
   }
   const problem = typeProblem(definition, text.trim()) ?? definition.check?.(text.trim())
-  return problem === undefined
-    ? undefined
-    : `Invalid value ${shown(text)} for configuration ${definition.name}: ${problem}`
+  return problem === undefined ? undefined : `Invalid value ${value} for configuration ${definition.name}: ${problem}`
 }
 
 const typeProblem = (definition: ConfigDefinition, text: string): string | undefined => {

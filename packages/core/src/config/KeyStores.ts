@@ -1,6 +1,6 @@
 /**
  * Files of keys and certificates that are not PEM, told by their first bytes since names are often wrong, and the command that makes
- * of each what is read here, as a sentence without its full stop. Stores of Java's own format are read by nothing but Java.
+ * of each what is read here, as a sentence without its full stop.
  */
 export type StoreFormat = "PEM" | "PKCS12" | "JKS"
 
@@ -19,7 +19,7 @@ export const storeFormat = (bytes: Uint8Array): StoreFormat | undefined => {
 
 /** For a certificate and its key. */
 export const keysFromJava = (file: string): string =>
-  `Stores of Java's are not read; this makes one that is: "keytool -importkeystore -srckeystore ${file} -destkeystore broker.p12 -deststoretype PKCS12"`
+  `This converts the store to PKCS12: "keytool -importkeystore -srckeystore ${file} -destkeystore broker.p12 -deststoretype PKCS12"`
 
 /** `legacy`: also what was encrypted as it was usual before 2021. The new file's key is encrypted, too. */
 export const keysFromPkcs12 = (file: string): string =>

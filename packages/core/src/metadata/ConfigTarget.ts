@@ -12,7 +12,9 @@ import { brokerRulesProblem } from "../config/BrokerRules.ts"
 import { CLIENT_METRICS_CONFIGS, clientMetricsProblem } from "../config/ClientMetricsConfig.ts"
 import { type ConfigDefinition, invalidReason, isTooLong, shown, VALUE_BYTES_MAX } from "../config/ConfigDefinition.ts"
 import { GROUP_CONFIGS, groupConfigsProblem } from "../config/GroupConfig.ts"
+import { definitionOf } from "../config/ListenerConfig.ts"
 import { MOVE_RATES } from "../config/MoveRate.ts"
+import { runTimeProblem } from "../config/SettingRule.ts"
 import { brokerValueOf, TOPIC_CONFIGS, topicConfigsProblem } from "../config/TopicConfig.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { ConfigResource } from "./Command.ts"
@@ -25,6 +27,8 @@ export const NAMED_RESOURCES_MAX = 10_000
 /** Most keys that may be set for one broker, or for all: unknown ones are kept too. */
 const BROKER_KEYS_MAX = 1_000
 const KEY_LENGTH_MAX = 249
+/** An error message has at most 32,767 bytes. */
+const PROBLEMS_SHOWN_MAX = 10
 
 export interface ConfigTarget {
   readonly resourceType: ConfigResource
@@ -163,7 +167,11 @@ const brokerTarget = (name: string, image: MetadataImage, broker: BrokerConfig):
     overrides: image.brokerConfigs.get(resource) ?? NONE,
     inherited: (key) => broker.text(key) ?? "",
     problem: (values, set) => {
-      const problem = fixedKeys(resource, set) ?? tooLong(values) ?? brokerValuesProblem(values, set)
+      const problem =
+        fixedKeys(resource, set) ??
+        tooLong(values) ??
+        ineffectiveKeys(values, set, resource === "" ? undefined : broker.text("listener.security.protocol.map")!) ??
+        brokerValuesProblem(values, set)
       if (problem !== undefined) return problem
       const changed =
         resource === ""
@@ -194,13 +202,23 @@ const fixedKeys = (resource: string, set: ReadonlyArray<string>): Refusal | unde
       )
 }
 
+/** A security setting takes effect or is rejected. */
+const ineffectiveKeys = (
+  values: ReadonlyMap<string, string>,
+  set: ReadonlyArray<string>,
+  protocols: string | undefined
+): Refusal | undefined => {
+  const problems = set.flatMap((name) => runTimeProblem(name, values.get(name) ?? "", protocols) ?? [])
+  return problems.length === 0 ? undefined : invalidRequest(problems.slice(0, PROBLEMS_SHOWN_MAX).join(" "))
+}
+
 /** Unknown keys are legal: Kafka keeps them for plugins and shows them as secrets. */
 const brokerValuesProblem = (values: ReadonlyMap<string, string>, set: ReadonlyArray<string>): Refusal | undefined => {
   if (values.size > BROKER_KEYS_MAX) {
     return invalidRequest(`A broker may have at most ${BROKER_KEYS_MAX} keys set at run time.`)
   }
   for (const [name, text] of values) {
-    const definition = MOVE_RATES.has(name) && set.includes(name) ? MOVE_RATES.get(name) : BROKER_CONFIGS.get(name)
+    const definition = set.includes(name) ? (MOVE_RATES.get(name) ?? definitionOf(name)) : BROKER_CONFIGS.get(name)
     const reason = definition === undefined ? undefined : invalidReason(definition, text)
     if (reason !== undefined) return invalidRequest(reason)
   }

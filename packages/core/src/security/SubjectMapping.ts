@@ -2,9 +2,10 @@
  * Who a client with a certificate is (`ssl.principal.mapping.rules`): the first rule that fits the whole subject makes the name.
  *
  * `RULE:<pattern>/<name>/[LU]` with `$1` for what the pattern has found, and L or U for lower or upper case; `DEFAULT` is the subject as it
- * is: `CN=alice,OU=shop,O=Example`. A slash in a pattern is written `\/`.
+ * is: `CN=alice,OU=shop,O=Example`. Patterns are Java's. A slash in a pattern is written `\/`.
  */
 import { Result } from "effect"
+import { javaPattern, javaReplacement } from "./JavaPattern.ts"
 
 export type SubjectMapping = (subject: string) => string | undefined
 
@@ -24,8 +25,12 @@ export const subjectMapping = (text: string): Result.Result<SubjectMapping, stri
     const [, whole, pattern = "", name = "", letters = ""] = match
     if (whole !== undefined) rules.push((subject) => subject)
     else {
-      const made = ruleOf(pattern, name.replaceAll("\\/", "/"), letters)
-      if (made === undefined) return Result.fail(`ssl.principal.mapping.rules has a pattern that is none: ${pattern}.`)
+      const made = ruleOf(pattern, javaReplacement(name), letters)
+      if (made === undefined) {
+        return Result.fail(
+          `ssl.principal.mapping.rules has a pattern that is invalid or uses unsupported syntax (possessive quantifiers, nested classes, flags after the start): ${pattern}.`
+        )
+      }
       rules.push(made)
     }
   }
@@ -40,12 +45,8 @@ export const subjectMapping = (text: string): Result.Result<SubjectMapping, stri
 }
 
 const ruleOf = (pattern: string, name: string, letters: string): SubjectMapping | undefined => {
-  let expression: RegExp
-  try {
-    expression = new RegExp(`^(?:${pattern})$`, "u")
-  } catch {
-    return undefined
-  }
+  const expression = javaPattern(pattern)
+  if (expression === undefined) return undefined
   return (subject) => {
     if (!expression.test(subject)) return undefined
     const made = subject.replace(expression, name)

@@ -13,7 +13,10 @@ import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import * as Result from "effect/Result"
-import { type Advertised, type ListenerSetting, listenersOf } from "./Listeners.ts"
+import { surroundings } from "../io/Surroundings.ts"
+import { reviewBroker } from "./BrokerReview.ts"
+import type { Advertised, ListenerSetting } from "./Listeners.ts"
+import { LiveStores } from "./LiveStores.ts"
 import { defaultNodeConfig, type LogFormat, type LogLevel } from "./NodeDefaults.ts"
 import type { OtlpSettings } from "./OtlpSettings.ts"
 
@@ -131,6 +134,7 @@ export interface NodeConfigShape extends NodeSettings {
   readonly defaultPartitions: number
   /** Static values only: what is changed while running is laid over it by whoever follows the metadata. */
   readonly broker: BrokerConfig
+  readonly liveStores: LiveStores
 }
 
 /** Fills in defaults and checks the broker configs. */
@@ -142,14 +146,19 @@ export const makeNodeConfig = (
   if (defaultPartitions !== undefined && !named.has("num.partitions")) {
     named.set("num.partitions", String(defaultPartitions))
   }
-  const broker = makeBrokerConfig(settings.peers === undefined ? "standalone" : "cluster", named)
-  if (Result.isFailure(broker)) return Result.fail(new InvalidNodeConfig({ problems: broker.failure }))
-  const listeners = listenersOf(settings, named)
-  if (Result.isFailure(listeners)) return Result.fail(new InvalidNodeConfig({ problems: [listeners.failure] }))
+  const { listeners, ...review } = reviewBroker({ ...settings, broker: named }, surroundings)
+  const broker = makeBrokerConfig(settings.peers === undefined ? "standalone" : "cluster", review.values)
+  const problems = review.problems.map(({ message }) => message)
+  if (Result.isFailure(broker)) problems.push(...broker.failure)
+  if (Result.isFailure(listeners)) problems.push(listeners.failure)
+  if (Result.isFailure(broker) || Result.isFailure(listeners) || problems.length > 0) {
+    return Result.fail(new InvalidNodeConfig({ problems }))
+  }
   return Result.succeed({
     ...settings,
     listeners: listeners.success,
     broker: broker.success,
+    liveStores: new LiveStores(),
     defaultPartitions: broker.success.integer("num.partitions")
   })
 }

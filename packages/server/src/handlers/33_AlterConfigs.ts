@@ -14,19 +14,26 @@ import {
   type AlterConfigsResponse
 } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
 import { Effect } from "effect"
+import { NodeConfig } from "../config/NodeConfig.ts"
 import { alterEach, tooManyResources } from "../metadata/ConfigChanges.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { withUsableStores } from "../metadata/StoreChanges.ts"
 import type { Handler } from "./Handler.ts"
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
+  const { liveStores } = yield* NodeConfig
   const handler: Handler<AlterConfigsRequest, AlterConfigsResponse> = {
     api: AlterConfigsApi,
     handle: ({ resources, validateOnly }) => {
       const tooMany = tooManyResources(resources)
       if (tooMany !== undefined) return Effect.succeed({ throttleTimeMs: 0, responses: tooMany })
       return alterEach(store, resources, validateOnly, ({ resourceType, resourceName, configs }) =>
-        decideReplaceConfigs({ resourceType, resourceName, values: configs }, store.image(), store.brokerConfig())
+        withUsableStores(
+          decideReplaceConfigs({ resourceType, resourceName, values: configs }, store.image(), store.brokerConfig()),
+          store.brokerConfig(),
+          liveStores
+        )
       ).pipe(Effect.map((responses) => ({ throttleTimeMs: 0, responses })))
     }
   }

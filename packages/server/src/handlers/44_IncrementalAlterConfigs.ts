@@ -20,6 +20,7 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import { alterEach, tooManyResources } from "../metadata/ConfigChanges.ts"
 import { changeLevels } from "../metadata/LoggerConfigs.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { withUsableStores } from "../metadata/StoreChanges.ts"
 import type { Handler } from "./Handler.ts"
 
 type Resource = IncrementalAlterConfigsRequest["resources"][number]
@@ -29,7 +30,7 @@ const BROKER_LOGGER = 8
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const levels = yield* LogLevels
-  const { nodeId } = yield* NodeConfig
+  const { nodeId, liveStores } = yield* NodeConfig
 
   const handler: Handler<IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse> = {
     api: IncrementalAlterConfigsApi,
@@ -39,7 +40,11 @@ export const make = Effect.gen(function* () {
       return alterEach(store, resources, validateOnly, (resource) =>
         resource.resourceType === BROKER_LOGGER
           ? changeLevels(requestOf(resource), nodeId, levels, validateOnly)
-          : decideAlterConfigs(requestOf(resource), store.image(), store.brokerConfig())
+          : withUsableStores(
+              decideAlterConfigs(requestOf(resource), store.image(), store.brokerConfig()),
+              store.brokerConfig(),
+              liveStores
+            )
       ).pipe(Effect.map((responses) => ({ throttleTimeMs: 0, responses })))
     }
   }

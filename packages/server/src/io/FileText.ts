@@ -1,5 +1,5 @@
 /** What a small file holds that others may replace while the node runs. */
-import { readFileSync, statSync } from "node:fs"
+import { existsSync, readFileSync, statSync } from "node:fs"
 
 /** Each reads the file again where it has changed since the last call, and throws what Node throws. */
 export const textOfFile = (path: string | URL): (() => string) => watched(path, () => readFileSync(path, "utf8"))
@@ -13,4 +13,12 @@ const watched = <A>(path: string | URL, read: () => A): (() => A) => {
     if (seen?.stamp !== stamp) seen = { stamp, content: read() }
     return seen.content
   }
+}
+
+const SMALL_BYTES_MAX = 4 * 1024 * 1024
+
+/** False also if the path cannot be reached. */
+export const isSmallFile = (path: string): boolean => {
+  const stats = existsSync(path) ? statSync(path) : undefined
+  return stats?.isFile() === true && stats.size <= SMALL_BYTES_MAX
 }

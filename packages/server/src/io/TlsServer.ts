@@ -8,7 +8,6 @@
  */
 import type * as net from "node:net"
 import type { SecureContextOptions, TLSSocket } from "node:tls"
-import { keysFromPkcs12 } from "@chronik-effect/core/config/KeyStores.ts"
 import { subjectOf } from "@chronik-effect/core/security/Subject.ts"
 import { Data } from "effect"
 import { type FeedEvents, feed, type NetSocket } from "./Net.ts"
@@ -17,18 +16,20 @@ import { codeOf, reasonOf } from "./Thrown.ts"
 
 export type ClientCertificates = "none" | "requested" | "required"
 
-/** Certificate, key and trusted authorities, as texts or as an archive. */
-export interface TlsFiles extends SecureContextOptions {
+/** Certificate, key and trusted authorities, as PEM. */
+export interface TlsFiles extends Pick<SecureContextOptions, "minVersion" | "maxVersion" | "ciphers"> {
   readonly cert?: string | undefined
   readonly key?: string | undefined
-  readonly pfx?: Buffer | undefined
   readonly ca?: string | undefined
-  readonly passphrase?: string | undefined
 }
 
 export interface TlsSettings {
   /** Called again and again: the files may have changed. Throws what Node throws. */
   readonly read: () => TlsFiles
+  /** When this value changes, `read` is called for the next connection without the usual delay. */
+  readonly generation?: () => unknown
+  /** Throws if `next` must not replace `current`. */
+  readonly checkRenewal?: (current: TlsFiles, next: TlsFiles) => void
   readonly clients: ClientCertificates
   readonly warn: (sentence: string) => void
 }
@@ -55,6 +56,8 @@ export interface TlsServer {
   readonly secure: (socket: NetSocket) => NetSocket
   /** What is shown at the moment: the files where they can be used, else what they held before. */
   readonly settings: () => TlsFiles
+  /** Throws if these files would not replace the current ones. */
+  readonly check: (files: TlsFiles) => void
   /** For other servers: calls back with the secured socket, never when the handshake fails. */
   readonly wrap: (socket: net.Socket, secured: (socket: TLSSocket) => void) => void
 }
@@ -65,22 +68,23 @@ const QUIET_MICROS = 1_000_000
 type Outcome = (socket: TLSSocket | undefined, reason: string) => void
 
 /** Throws `CertificateRefused`. */
-export const makeTlsServer = ({ read, clients, warn }: TlsSettings): TlsServer => {
-  const { createServer } = process.getBuiltinModule("node:tls")
-  const check = { requestCert: clients !== "none", rejectUnauthorized: clients === "required" }
+export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }: TlsSettings): TlsServer => {
+  const { createSecureContext, createServer } = process.getBuiltinModule("node:tls")
+  const demands = { requestCert: clients !== "none", rejectUnauthorized: clients === "required" }
   let shown = createOrRefuse(read)
-  const server = createOrRefuse(() => createServer({ ...shown, ...check }))
-  let found = shown
+  const server = createOrRefuse(() => createServer({ ...shown, ...demands }))
+  let seen = generation?.()
   let told = ""
   let lookedMicros = runtime.micros()
   const lookAgain = () => {
     const now = runtime.micros()
-    if (now - lookedMicros < LOOK_MICROS) return
+    if (now - lookedMicros < LOOK_MICROS && seen === generation?.()) return
+    seen = generation?.()
     lookedMicros = now
     try {
       const fresh = read()
-      if (JSON.stringify(fresh) === JSON.stringify(found)) return
-      found = fresh
+      if (JSON.stringify(fresh) === JSON.stringify(shown)) return
+      checkRenewal?.(shown, fresh)
       server.setSecureContext(fresh)
       shown = fresh
       told = ""
@@ -117,6 +121,10 @@ export const makeTlsServer = ({ read, clients, warn }: TlsSettings): TlsServer =
       lookAgain()
       return shown
     },
+    check: (files) => {
+      checkRenewal?.(shown, files)
+      createSecureContext(files)
+    },
     wrap: (socket, secured) =>
       handshake(socket, (done) => {
         if (done !== undefined) secured(done)
@@ -151,24 +159,10 @@ const createOrRefuse = <A>(make: () => A): A => {
   }
 }
 
-/** OpenSSL has its own words for a wrong password and for an old PKCS12 file. */
-const refusalOf = (error: unknown): CertificateRefused => {
-  if (error instanceof CertificateRefused) return error
-  const reason = reasonOf(error)
-  if (/bad decrypt|mac verify failure|interrupted or cancelled/i.test(reason)) {
-    return new CertificateRefused({
-      reason: "its key is encrypted, and not with the password that is given here.",
-      remedy: "Give that of a PEM key as ssl.key.password, that of a PKCS12 file as ssl.keystore.password."
-    })
-  }
-  if (/unsupported PKCS12/i.test(reason)) {
-    return new CertificateRefused({
-      reason: "its PKCS12 file is encrypted in a way that is no longer taken for safe.",
-      remedy: `${keysFromPkcs12("STORE")}.`
-    })
-  }
-  return new CertificateRefused({ reason: `${reason.replace(/\.$/, "")}.` })
-}
+export const refusalOf = (error: unknown): CertificateRefused =>
+  error instanceof CertificateRefused
+    ? error
+    : new CertificateRefused({ reason: `${reasonOf(error).replace(/\.$/, "")}.` })
 
 /** What OpenSSL says of the usual mistakes. */
 const sentenceOf = (error: Error): string => {

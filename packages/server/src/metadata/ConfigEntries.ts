@@ -13,6 +13,7 @@ import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefiniti
 import { CLIENT_METRICS_CONFIGS } from "@chronik-effect/core/config/ClientMetricsConfig.ts"
 import { CONFIG_TYPE_ID, type ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
+import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { MOVE_RATES } from "@chronik-effect/core/config/MoveRate.ts"
 import { brokerValueOf, TOPIC_CONFIGS, topicConfigValue } from "@chronik-effect/core/config/TopicConfig.ts"
 
@@ -78,7 +79,7 @@ export const brokerEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry> 
       definition.mutability === "read-only"
     )
   ),
-  ...[...new Set([...broker.dynamicOwn.keys(), ...broker.dynamicDefault.keys()])]
+  ...[...new Set([...broker.dynamicOwn.keys(), ...broker.dynamicDefault.keys(), ...broker.staticValues.keys()])]
     .filter((name) => !BROKER_CONFIGS.has(name))
     .sort()
     .map((name) => unlistedEntry(name, broker.sources(name)))
@@ -153,8 +154,10 @@ const entry = (
 }
 
 const unlistedEntry = (name: string, sources: ReadonlyArray<SourcedValue>): ConfigEntry => {
-  const rate = MOVE_RATES.get(name)
-  return rate === undefined ? unknownEntry(name, sources) : entry(rate, sources[0]?.value ?? null, sources, false)
+  const definition = MOVE_RATES.get(name) ?? definitionOf(name)
+  return definition === undefined
+    ? unknownEntry(name, sources)
+    : entry(definition, sources[0]?.value ?? null, sources, false)
 }
 
 /** As Kafka shows a key that only a plugin could know: it may be a secret. */

@@ -1,125 +1,100 @@
-/** What the listeners with TLS show, and what they want to see, from the broker's configs. */
-import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { authoritiesFrom, keysFromJava, type StoreFormat, storeFormat } from "@chronik-effect/core/config/KeyStores.ts"
+/** The TLS of one port: the certificate that it presents, and what it asks of clients. Each listener has its own. */
+import { listElements } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { clientAuthOf, type Listener, listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { type SubjectMapping, subjectMapping } from "@chronik-effect/core/security/SubjectMapping.ts"
 import { Effect, Result } from "effect"
+import { usesTls } from "../config/Listeners.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
-import { bytesOfFile } from "../io/FileText.ts"
 import type { ClientTls } from "../io/NetClient.ts"
-import { CertificateRefused, type ClientCertificates, makeTlsServer, type TlsServer } from "../io/TlsServer.ts"
+import {
+  CertificateRefused,
+  type ClientCertificates,
+  makeTlsServer,
+  refusalOf,
+  type TlsServer
+} from "../io/TlsServer.ts"
 
 export interface Certificates {
   readonly server: TlsServer
   /** What this node shows where it is the client of another one, whose certificate must be of the same authorities. */
   readonly asClient: () => ClientTls
-  /** Who shows this certificate; undefined: no rule knows him. */
+  /** The principal of a client with this subject; undefined if no mapping rule matches. */
   readonly principalOf: (subject: string | undefined) => Principal | undefined
 }
 
-const refuse = (reason: string, remedy?: string) =>
-  new CertificateRefused({ reason, ...(remedy === undefined ? {} : { remedy }) })
+const firstWithTls = ({ listeners }: NodeConfigShape) => listeners.find(({ protocol }) => usesTls(protocol))?.name
 
-export const hasCertificate = ({ broker }: NodeConfigShape): boolean =>
-  ["ssl.keystore.location", "ssl.keystore.certificate.chain"].some((name) => (broker.text(name) ?? "") !== "")
+const hasKeyStore = ({ broker }: NodeConfigShape, listener = ""): boolean =>
+  ["ssl.keystore.location", "ssl.keystore.certificate.chain"].some((key) => listenerView(broker, listener).text(key))
 
-type WayOut = (format: StoreFormat | undefined, file: string) => string | undefined
+export const hasCertificate = (config: NodeConfigShape): boolean => hasKeyStore(config, firstWithTls(config))
 
-const toKeys: WayOut = (format, file) => (format === "JKS" ? `${keysFromJava(file)}.` : undefined)
-const toAuthorities: WayOut = (format, file) => (format === undefined ? undefined : `${authoritiesFrom(format, file)}.`)
-
-/** A text of the configs, or what their file holds at the moment. Another file than one of PEM would be taken for an empty one. */
-const textFrom = (
-  broker: BrokerConfig,
-  text: string,
-  file: string | null | undefined,
-  wayOut: WayOut
-): (() => string | undefined) => {
-  const given = broker.text(text)
-  if (given !== null && given !== undefined) return () => given
-  if (file === null || file === undefined) return () => undefined
-  const read = bytesOfFile(file)
-  return () => {
-    const bytes = read()
-    const format = storeFormat(bytes)
-    if (format !== "PEM") throw refuse(`${file} holds no PEM.`, wayOut(format, file))
-    return new TextDecoder().decode(bytes)
-  }
+/** The listener whose stores nodes use with each other: Kafka's controller listener, else its inter-broker listener. */
+const listenerOfPeers = (config: NodeConfigShape): string | undefined => {
+  const { broker } = config
+  const named = ["controller.listener.names", "inter.broker.listener.name", "security.inter.broker.protocol"]
+  const hasOwnStore = (name: string) =>
+    [...broker.staticValues.keys()].some((key) => key.startsWith(listenerKey(name, "ssl.")) && key.includes("store."))
+  const candidates = named.flatMap((key) => listElements(broker.text(key) ?? ""))
+  const served = candidates.find((name) => config.listeners.some((one) => one.name === name.toUpperCase()))
+  return candidates.find(hasOwnStore) ?? (hasKeyStore(config) ? served : firstWithTls(config))
 }
 
-const versions = (broker: BrokerConfig) => {
-  const enabled = broker.list("ssl.enabled.protocols")
-  const [minVersion, maxVersion] = [enabled.includes("TLSv1.2"), enabled.includes("TLSv1.3")] as const
-  return { minVersion: minVersion ? "TLSv1.2" : "TLSv1.3", maxVersion: maxVersion ? "TLSv1.3" : "TLSv1.2" } as const
-}
-
-/** Java's name of a suite as OpenSSL's: `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` → `ECDHE-RSA-AES128-GCM-SHA256`. */
-const suiteName = (name: string): string =>
-  name.includes("_WITH_")
-    ? name
-        .replace(/^TLS_/, "")
-        .replace("_WITH_", "_")
-        .replace(/AES_(\d+)/, "AES$1")
-        .replace("_CBC_", "_")
-        .replace(/CHACHA20_POLY1305_SHA256$/, "CHACHA20_POLY1305")
-        .replaceAll("_", "-")
-    : name
-
-const settingsOf = ({ broker, tlsKeyFile }: NodeConfigShape) => {
-  const store = broker.text("ssl.keystore.location")
-  const isArchive = broker.text("ssl.keystore.type") === "PKCS12" || /\.(p12|pfx)$/i.test(store ?? "")
-  const archive = isArchive && store ? bytesOfFile(store) : undefined
-  const chain = textFrom(broker, "ssl.keystore.certificate.chain", store, toKeys)
-  const key = textFrom(broker, "ssl.keystore.key", tlsKeyFile ?? store, toKeys)
-  const trusted = broker.text("ssl.truststore.type") === "PEM" ? broker.text("ssl.truststore.location") : undefined
-  const authorities = textFrom(broker, "ssl.truststore.certificates", trusted, toAuthorities)
-  const passphrase = broker.text("ssl.key.password") ?? broker.text("ssl.keystore.password") ?? undefined
-  const ciphers = broker.list("ssl.cipher.suites").map(suiteName).join(":")
-  return () => {
-    const ca = authorities()
-    const [cert, pfx] = archive === undefined ? [chain(), undefined] : [undefined, archive()]
-    if (cert === undefined && pfx === undefined) {
-      throw refuse('none is given. Name its file with --tls-cert; "chronik-effect cert dev" makes one to try out.')
-    }
-    return {
-      ...versions(broker),
-      ...(cert === undefined ? { pfx } : { cert, key: key() }),
-      ...(ca === undefined ? {} : { ca }),
-      ...(passphrase === undefined ? {} : { passphrase }),
-      ...(ciphers === "" ? {} : { ciphers })
-    }
-  }
-}
-
-/** `clients`: instead of what `ssl.client.auth` says. */
+/** For ports that are not listeners. `required` is the peer port; the others use the stores of the first listener with TLS. */
 export const makeCertificates = (
   config: NodeConfigShape,
-  clients = (config.broker.text("ssl.client.auth") ?? "none") as ClientCertificates
+  clients: ClientCertificates = "none"
 ): Effect.Effect<Certificates, CertificateRefused> =>
-  Effect.gen(function* () {
-    const run = Effect.runForkWith(yield* Effect.context<never>())
-    const { broker } = config
-    const mapping = subjectMapping(broker.text("ssl.principal.mapping.rules") ?? "DEFAULT")
-    if (Result.isFailure(mapping)) return yield* refuse(mapping.failure)
-    const server = yield* Effect.try({
-      try: () =>
-        makeTlsServer({
-          read: settingsOf(config),
-          clients,
-          warn: (sentence) => void run(Effect.logWarning(sentence))
-        }),
-      catch: (error) => {
-        if (error instanceof CertificateRefused) return error
-        throw error
-      }
-    })
-    // Nodes are known by addresses that no certificate names; the authority and the cluster's secret say who they are.
-    const asClient = (): ClientTls => {
-      const { ca, ...shown } = server.settings()
-      return { ...shown, ...(ca === undefined ? {} : { authorities: ca }), anyName: true }
-    }
-    return { server, asClient, principalOf: principalOf(mapping.success) }
+  certificatesOf(config, (clients === "required" ? listenerOfPeers(config) : firstWithTls(config)) ?? "", clients)
+
+export const makeListenerCertificates = (
+  config: NodeConfigShape,
+  listener: Listener
+): Effect.Effect<Certificates, CertificateRefused> =>
+  certificatesOf(config, listener.name, clientAuthOf(config.broker, listener))
+
+const certificatesOf = Effect.fnUntraced(function* (
+  config: NodeConfigShape,
+  listener: string,
+  clients: ClientCertificates
+) {
+  const { checkNames, checkValidity, storeReader } = yield* Effect.promise(() => import("./Stores.ts"))
+  const run = Effect.runForkWith(yield* Effect.context<never>())
+  const { liveStores } = config
+  const view = listenerView(config.broker, listener)
+  const mapping = subjectMapping(view.text("ssl.principal.mapping.rules") ?? "DEFAULT")
+  if (Result.isFailure(mapping)) return yield* new CertificateRefused({ reason: mapping.failure, remedy: "" })
+  let reader = { values: liveStores.values, read: storeReader(config, listener, liveStores.values) }
+  const read = () => {
+    const { values } = liveStores
+    if (values !== reader.values) reader = { values, read: storeReader(config, listener, values) }
+    return reader.read()
+  }
+  const warn = (sentence: string) => void run(Effect.logWarning(sentence))
+  const server = yield* Effect.try({
+    try: () => makeTlsServer({ read, clients, warn, checkRenewal: checkValidity, generation: () => liveStores.values }),
+    catch: refusalOf
   })
+  const ownOf = (values: ReadonlyMap<string, string>) =>
+    [...values].filter(([key]) => key.startsWith(listenerKey(listener, "")))
+  liveStores.checks.add((values) => {
+    if (ownOf(values).length + ownOf(liveStores.values).length === 0) return undefined
+    const tried = Result.try(() => {
+      const next = storeReader(config, listener, values)()
+      checkNames(view, server.settings(), next)
+      server.check(next)
+    })
+    return Result.isFailure(tried) ? refusalOf(tried.failure).message : undefined
+  })
+  // By default the authority and the cluster secret identify a node, because certificates rarely name the addresses of peers.
+  const anyName = !view.text("ssl.endpoint.identification.algorithm")
+  const asClient = (): ClientTls => {
+    const { ca, ...shown } = server.settings()
+    return { ...shown, ...(ca === undefined ? {} : { authorities: ca }), anyName }
+  }
+  return { server, asClient, principalOf: principalOf(mapping.success) } satisfies Certificates as Certificates
+})
 
 const principalOf =
   (mapping: SubjectMapping) =>

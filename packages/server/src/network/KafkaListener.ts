@@ -9,6 +9,8 @@
  *
  * One supervised fiber sweeps all connections for idleness; a connection itself has neither fiber nor timer.
  */
+
+import { canonicalAddress } from "@chronik-effect/core/config/ConnectionOverrides.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Context, Deferred, Duration, Effect, Exit, Layer, type Scope } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
@@ -29,6 +31,10 @@ export interface ConnectionLimits {
   readonly connectionsMax: number
   /** `max.connections.per.ip`. */
   readonly connectionsPerIpMax: number
+  /** `max.connections.per.ip.overrides`, by canonical address. */
+  readonly overrides?: ReadonlyMap<string, number> | undefined
+  /** `listener.name.X.max.connections`. */
+  readonly listenerMax?: (listener: string) => number
   /** What the process may open, and how many of it may be connections: the rest is for files. */
   readonly descriptors?: { readonly limit: number; readonly connections: number } | undefined
 }
@@ -168,6 +174,7 @@ class Connections implements ConnectionHandler {
   private readonly limits: () => ConnectionLimits
   /** Open connections by the address of their peer. */
   private readonly byAddress = new Map<string, number>()
+  private readonly byListener = new Map<string, number>()
   private saidDescriptors = false
   private lastId = 0
   /** Those that still owe answers to their peer. */
@@ -197,7 +204,7 @@ class Connections implements ConnectionHandler {
   }
 
   readonly add = (socket: NetSocket, way: Way): void => {
-    const refusal = this.refusalFor(socket.remoteAddress)
+    const refusal = this.refusalFor(socket.remoteAddress, way.name)
     if (refusal !== undefined) {
       this.traffic.stats.connectionsRefused++
       if (refusal !== "")
@@ -217,6 +224,7 @@ class Connections implements ConnectionHandler {
     else if (way.protocol !== undefined && way.protocol !== "PLAINTEXT") this.meet(connection, way)
     this.all.add(connection)
     this.byAddress.set(socket.remoteAddress, (this.byAddress.get(socket.remoteAddress) ?? 0) + 1)
+    this.byListener.set(way.name, (this.byListener.get(way.name) ?? 0) + 1)
     this.owing.add(connection)
     shown.start(connection)
   }
@@ -255,13 +263,17 @@ class Connections implements ConnectionHandler {
   }
 
   /** Why there can be no further connection; empty when it has been said. */
-  private refusalFor(address: string): string | undefined {
-    const { connectionsMax, connectionsPerIpMax, descriptors } = this.limits()
+  private refusalFor(address: string, listener: string): string | undefined {
+    const { connectionsMax, connectionsPerIpMax, overrides, listenerMax, descriptors } = this.limits()
     const open = this.all.size + this.turnedAway.size
     if (open >= connectionsMax) return `max.connections=${connectionsMax} are open already.`
-    if ((this.byAddress.get(address) ?? 0) >= connectionsPerIpMax) {
-      return `max.connections.per.ip=${connectionsPerIpMax} are open already.`
+    const override = overrides?.size ? overrides.get(canonicalAddress(address) ?? "") : undefined
+    if ((this.byAddress.get(address) ?? 0) >= (override ?? connectionsPerIpMax)) {
+      return `max.connections.per.ip${override === undefined ? "" : ".overrides"}=${override ?? connectionsPerIpMax} are open already.`
     }
+    const ownMax = listenerMax?.(listener) ?? connectionsMax
+    if ((this.byListener.get(listener) ?? 0) >= ownMax)
+      return `${listener} has its max.connections=${ownMax} open already.`
     if (descriptors === undefined || open < descriptors.connections * SAID_AGAIN_BELOW) this.saidDescriptors = false
     if (descriptors === undefined || open < descriptors.connections) return undefined
     if (this.saidDescriptors) return ""
@@ -299,7 +311,7 @@ class Connections implements ConnectionHandler {
   }
 
   readonly closed: ConnectionHandler["closed"] = (connection) => {
-    if (this.all.delete(connection as Connection)) this.forget(connection.remoteAddress)
+    if (this.all.delete(connection as Connection)) this.forget(connection)
     this.owing.delete(connection)
     this.strangers.delete(connection as Connection)
     try {
@@ -310,7 +322,8 @@ class Connections implements ConnectionHandler {
     this.report()
   }
 
-  private forget(address: string): void {
+  private forget({ remoteAddress: address, listener }: Pick<Connection, "remoteAddress" | "listener">): void {
+    this.byListener.set(listener, this.byListener.get(listener)! - 1)
     const left = (this.byAddress.get(address) ?? 1) - 1
     if (left === 0) this.byAddress.delete(address)
     else this.byAddress.set(address, left)

@@ -18,8 +18,8 @@ export interface KafkaPortOptions {
   readonly port: number
   /** `data`: read by Node's ordinary events instead of into our own memory. */
   readonly receive?: "onread" | "data"
-  /** For listeners with TLS. */
-  readonly certificates?: Certificates | undefined
+  /** Of the listeners with TLS, by name. */
+  readonly certificates?: ReadonlyMap<string, Certificates> | undefined
   /** Connections that may wait to be accepted: `socket.listen.backlog.size`. */
   readonly backlog?: number
 }
@@ -77,7 +77,7 @@ const bindListener = Effect.fnUntraced(function* (
   const socket = yield* listen({ ...options, host, port: setting.port })
   const { port } = socket
   const advertised = advertisedAddress(setting, port, routableAddress())
-  const tls = usesTls(protocol) ? { certificates } : {}
+  const tls = usesTls(protocol) ? { certificates: certificates?.get(name) } : {}
   return { name, protocol, host, port, advertised, socket, ...tls } satisfies BoundListener
 })
 

@@ -1,10 +1,11 @@
 /**
- * Who lets clients in on this node: the mechanisms that it offers, and the logins that hold at the moment.
+ * Who lets clients in on this node: the mechanisms and users of each listener, and the logins that hold at the moment.
  *
  * A user that is removed or gets another password loses the connections that were opened with the old one: they end when what they have
  * asked for is answered, and the client finds out at its next login.
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Clock, Effect, Layer } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
@@ -14,7 +15,7 @@ import { runtime } from "../io/Runtime.ts"
 import { SCRAM_MECHANISMS } from "../io/ScramKeys.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Doorkeepers, type Visitor } from "../network/Doorkeeper.ts"
-import { fixedUsers } from "./FixedUsers.ts"
+import { fixedUsers, listenerJaas } from "./FixedUsers.ts"
 import { takeLeftUsers } from "./LeftUsers.ts"
 import { Login, type LoginRules } from "./Login.ts"
 import type { Mechanism } from "./Mechanism.ts"
@@ -24,14 +25,30 @@ import { plain } from "./Plain.ts"
 import { scram } from "./Scram.ts"
 import { Users } from "./Users.ts"
 
-const mechanismsOf = (broker: BrokerConfig, users: Users): ReadonlyArray<Mechanism> =>
-  broker.list("sasl.enabled.mechanisms").flatMap((name) => {
-    if (name === "PLAIN") return [plain(users)]
-    const mechanism = SCRAM_MECHANISMS.get(name)
-    if (mechanism !== undefined) return [scram(name, mechanism, users)]
-    const rules = name === "OAUTHBEARER" ? tokenRules(broker) : undefined
-    return rules === undefined ? [] : [oauthBearer(rules)]
-  })
+interface Means {
+  /** The users of the cluster together with those of a JAAS text. */
+  readonly usersWith: (jaas: string) => Users
+  readonly nowMs: () => number
+  readonly warn: (sentence: string) => void
+}
+
+const mechanismsOf = (
+  broker: BrokerConfig,
+  listener: string,
+  { usersWith, ...means }: Means
+): ReadonlyArray<Mechanism> =>
+  listenerView(broker, listener)
+    .list("sasl.enabled.mechanisms")
+    .flatMap((name) => {
+      if (name === "OAUTHBEARER") {
+        const rules = tokenRules(listenerView(broker, listener, name))
+        return rules === undefined ? [] : [oauthBearer(rules, means)]
+      }
+      const own = listenerJaas(broker, listener, name)
+      const users = usersWith(own ?? broker.text("sasl.jaas.config") ?? "")
+      if (name === "PLAIN") return [plain(users, own === undefined ? undefined : fixedUsers(own))]
+      return [scram(name, SCRAM_MECHANISMS.get(name)!, users)]
+    })
 
 /** `directory`: where users may be left; none for a node in memory. */
 export const layerDoorkeeping = (
@@ -46,22 +63,27 @@ export const layerDoorkeeping = (
       const clock = yield* Clock.Clock
       const runFork = Effect.runForkWith(yield* Effect.context<never>())
       const broker = store.brokerConfig()
-      const { clusterSecret } = yield* NodeConfig
-      const fixed = new Map(fixedUsers(broker.text("sasl.jaas.config") ?? ""))
+      const { clusterSecret, listeners } = yield* NodeConfig
       // Without a secret in common nobody can be a node, whatever users there are.
       const node = nodeLogin(clusterSecret ?? runtime.randomBytes(32))
-      fixed.set(node.user, node.password)
       const nowMs = () => clock.currentTimeMillisUnsafe()
       const secretKey = broker.text("delegation.token.secret.key") ?? ""
-      const users = new Users(store.image, fixed, { secretKey, nowMs })
-      const rules: Omit<LoginRules, "refused"> = {
-        mechanisms: mechanismsOf(broker, users),
-        sessionMsMax: broker.integer("connections.max.reauth.ms"),
+      const usersByJaas = new Map<string, Users>()
+      const usersWith = (jaas: string): Users => {
+        const fixed = new Map(fixedUsers(jaas)).set(node.user, node.password)
+        if (!usersByJaas.has(jaas)) usersByJaas.set(jaas, new Users(store.image, fixed, { secretKey, nowMs }))
+        return usersByJaas.get(jaas)!
+      }
+      const means: Means = { usersWith, nowMs, warn: (sentence) => void runFork(Effect.logWarning(sentence)) }
+      const rulesOf = (listener: string): Omit<LoginRules, "refused"> => ({
+        mechanisms: mechanismsOf(broker, listener, means),
+        sessionMsMax: (mechanism) => listenerView(broker, listener, mechanism).integer("connections.max.reauth.ms"),
         after: (delayMs, callback) => void deadlines.add(delayMs, callback),
-        refusalDelayMs: broker.integer("connection.failed.authentication.delay.ms"),
+        refusalDelayMs: listenerView(broker, listener).integer("connection.failed.authentication.delay.ms"),
         nowMs,
         run: (effect) => void runFork(effect)
-      }
+      })
+      const rulesByListener = new Map(listeners.map(({ name }) => [name, rulesOf(name)]))
       const inside = new Map<Visitor, Login>()
       let seen = store.image()
       const unsubscribe = store.subscribe((_, image) => {
@@ -75,6 +97,7 @@ export const layerDoorkeeping = (
       yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
       return {
         greet: (visitor, next, warn) => {
+          const rules = rulesByListener.get(visitor.listener)!
           const login = new Login(visitor, { ...rules, refused: (sentence) => warn("login", sentence) }, next)
           inside.set(visitor, login)
           visitor.onGone = () => void inside.delete(visitor)

@@ -21,8 +21,8 @@ import { type Exchange, type Identity, LoginRefused, type Mechanism, type Step }
 
 export interface LoginRules {
   readonly mechanisms: ReadonlyArray<Mechanism>
-  /** `connections.max.reauth.ms`; 0: a login holds as long as the connection. */
-  readonly sessionMsMax: number
+  /** `connections.max.reauth.ms` of a mechanism; 0: a login holds as long as the connection. */
+  readonly sessionMsMax: (mechanism: string) => number
   /** Calls back later. */
   readonly after: (delayMs: number, callback: () => void) => void
   /** `connection.failed.authentication.delay.ms`. */
@@ -144,8 +144,12 @@ export class Login {
       const message = `A connection of ${principalText(before.principal)} cannot go on as another user.`
       return Effect.fail(new LoginRefused({ message, reason: message }))
     }
-    const { nowMs, sessionMsMax } = this.#rules
-    const now = nowMs()
+    if (!identity.holds()) {
+      const reason = `${principalText(identity.principal)} was removed or got another password during the login`
+      return Effect.fail(new LoginRefused({ message: "Authentication failed: the credentials have changed.", reason }))
+    }
+    const sessionMsMax = this.#rules.sessionMsMax(this.#mechanism!.name)
+    const now = this.#rules.nowMs()
     const byRule = sessionMsMax > 0 ? now + sessionMsMax : Number.POSITIVE_INFINITY
     this.#expiresMs = Math.min(byRule, identity.expiresMs ?? Number.POSITIVE_INFINITY)
     this.identity = identity

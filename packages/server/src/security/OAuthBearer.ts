@@ -7,9 +7,7 @@
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
-import type { JWTVerifyGetKey } from "jose"
-import { textOfFile } from "../io/FileText.ts"
-import { codeOf, reasonOf } from "../io/Thrown.ts"
+import { type KeySetOptions, openKeySet, whyNot } from "./KeySet.ts"
 import { type Exchange, type Identity, LoginRefused, type Mechanism, textOf } from "./Mechanism.ts"
 
 /** Whose tokens are taken. */
@@ -29,7 +27,7 @@ export const tokenRules = (broker: BrokerConfig): TokenRules | undefined => {
   return {
     keys,
     keysMaxAgeMs: broker.integer("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
-    issuer: broker.text("sasl.oauthbearer.expected.issuer") ?? undefined,
+    issuer: broker.text("sasl.oauthbearer.expected.issuer") || undefined,
     audiences: broker.list("sasl.oauthbearer.expected.audience"),
     nameClaim: broker.text("sasl.oauthbearer.sub.claim.name") ?? "sub",
     clockSkewSeconds: broker.integer("sasl.oauthbearer.clock.skew.seconds")
@@ -38,35 +36,23 @@ export const tokenRules = (broker: BrokerConfig): TokenRules | undefined => {
 
 type Check = (token: string) => Promise<Identity>
 
-/** `fetch` says why it has failed in the cause only. */
-const whyNot = (error: unknown, keys: string): string => {
-  const cause = typeof error === "object" && error !== null && "cause" in error ? error.cause : undefined
-  if (cause === undefined) return reasonOf(error)
-  const isStranger = /CERT|ISSUER|LEAF_SIGNATURE/.test(codeOf(cause) ?? "")
-  const remedy = isStranger ? ". Name the file of its authority in the broker's variable NODE_EXTRA_CA_CERTS" : ""
-  return `the keys at ${keys} cannot be read: ${reasonOf(cause)}${remedy}`
-}
+type Surroundings = Pick<KeySetOptions, "nowMs" | "warn">
 
 /** Node's own cryptography does the work; the library is loaded with the first token. */
-const makeCheck = async (rules: TokenRules): Promise<Check> => {
-  const { createLocalJWKSet, createRemoteJWKSet, jwtVerify } = await import("jose")
-  const url = new URL(rules.keys)
-  const readKeys = url.protocol === "file:" ? textOfFile(url) : undefined
-  let fromFile: { readonly text: string; readonly keys: JWTVerifyGetKey } | undefined
-  const remote = readKeys === undefined ? createRemoteJWKSet(url, { cacheMaxAge: rules.keysMaxAgeMs }) : undefined
-  const keysNow = (): JWTVerifyGetKey => {
-    if (remote !== undefined) return remote
-    const text = readKeys!()
-    if (fromFile?.text !== text) fromFile = { text, keys: createLocalJWKSet(JSON.parse(text)) }
-    return fromFile.keys
-  }
+const makeCheck = async (rules: TokenRules, surroundings: Surroundings): Promise<Check> => {
+  const { jwtVerify } = await import("jose")
+  const keys = await openKeySet({ ...surroundings, url: rules.keys, refreshMs: rules.keysMaxAgeMs })
   return async (token) => {
-    const { payload } = await jwtVerify(token, keysNow(), {
+    const { payload } = await jwtVerify(token, keys, {
       clockTolerance: rules.clockSkewSeconds,
       requiredClaims: ["exp", rules.nameClaim],
       ...(rules.issuer === undefined ? {} : { issuer: rules.issuer }),
       ...(rules.audiences.length === 0 ? {} : { audience: [...rules.audiences] })
     })
+    // RFC 7519, 4.1.3: a receiver that is not among the audiences must reject the token.
+    if (rules.audiences.length === 0 && payload.aud !== undefined) {
+      throw new Error("it names an audience, and sasl.oauthbearer.expected.audience is not set")
+    }
     const name = payload[rules.nameClaim]
     if (typeof name !== "string" || name === "") throw new Error(`its claim ${rules.nameClaim} is no name`)
     return { principal: userPrincipal(name), expiresMs: payload.exp! * 1_000, holds: () => true }
@@ -108,7 +94,7 @@ class Bearer implements Exchange {
 const refused = (reason: string) =>
   new LoginRefused({ message: "Authentication failed: the token is not taken here.", reason })
 
-export const oauthBearer = (rules: TokenRules): Mechanism => {
+export const oauthBearer = (rules: TokenRules, surroundings: Surroundings): Mechanism => {
   let check: Promise<Check> | undefined
-  return { name: "OAUTHBEARER", begin: () => new Bearer(() => (check ??= makeCheck(rules)), rules.keys) }
+  return { name: "OAUTHBEARER", begin: () => new Bearer(() => (check ??= makeCheck(rules, surroundings)), rules.keys) }
 }

@@ -6,7 +6,8 @@ import type { Users } from "./Users.ts"
 const WRONG = "Authentication failed: the user name or the password is wrong."
 const refused = (reason: string, message = WRONG) => new LoginRefused({ message, reason })
 
-export const plain = (users: Users): Mechanism => ({
+/** `only`: the listener has its own list of users, and the users of the cluster are not accepted. */
+export const plain = (users: Users, only?: ReadonlyMap<string, string>): Mechanism => ({
   name: "PLAIN",
   begin: () => ({
     next: (token) =>
@@ -19,7 +20,8 @@ export const plain = (users: Users): Mechanism => ({
           )
         }
         const found = yield* users.check(user, password)
-        if (found === undefined) return yield* refused(`wrong password, or no user "${user}"`)
+        if (found === undefined || only?.has(user) === false)
+          return yield* refused(`wrong password, or no user "${user}"`)
         if (authorizationId !== "" && authorizationId !== user) {
           return yield* refused(
             `"${user}" wanted to be "${authorizationId}"`,

@@ -30,12 +30,9 @@ const NOT_HERE = [
   "sasl.oauthbearer.jwt.",
   "sasl.oauthbearer.scope",
   "sasl.oauthbearer.token.",
-  "ssl.allow.",
-  "ssl.endpoint.identification.algorithm",
   "ssl.engine.factory.class",
   "ssl.keymanager.algorithm",
   "ssl.trustmanager.algorithm",
-  "ssl.truststore.password",
   "ssl.protocol",
   "ssl.provider",
   "ssl.secure.random.implementation",
@@ -92,8 +89,9 @@ const OTHER_DEFAULTS: ReadonlyMap<string, string> = new Map([
   ["offsets.topic.replication.factor", "one node alone works as it comes"],
   ["sasl.enabled.mechanisms", "no Kerberos"],
   ["socket.listen.backlog.size", "many clients may connect at once"],
-  ["ssl.keystore.type", "PEM: Java's own stores are not read"],
-  ["ssl.truststore.type", "PEM as well"]
+  ["ssl.endpoint.identification.algorithm", "the authority and the cluster secret identify a node"],
+  ["ssl.keystore.type", "the format is detected"],
+  ["ssl.truststore.type", "the format is detected"]
 ])
 
 /** Names of the script of which there is no resource. */

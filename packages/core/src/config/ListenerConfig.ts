@@ -1,0 +1,70 @@
+/**
+ * The settings of one listener, with Kafka's fallback: `listener.name.<listener>.<mechanism>.<key>`, then
+ * `listener.name.<listener>.<key>`, then `<key>`.
+ */
+import type { BrokerConfig } from "./BrokerConfig.ts"
+import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
+import type { ConfigDefinition } from "./ConfigDefinition.ts"
+
+export interface Listener {
+  readonly name: string
+  readonly protocol: string
+}
+
+export interface ListenerKey {
+  readonly listener: string
+  /** Lower case: `scram-sha-256`. */
+  readonly mechanism: string | undefined
+  readonly key: string
+}
+
+/** An environment variable cannot hold "-" and turns "_" into ".", so a listener or a mechanism may be written with dots. */
+const MECHANISM = String.raw`(?:(plain|scram[._-]sha[._-](?:256|512)|oauthbearer|gssapi)\.)?`
+const SECURITY_KEY = String.raw`(?:ssl|sasl)\.(?!.*\b(?:ssl|sasl|connections)\.).+|connections\.max\.reauth\.ms`
+const PREFIXED = [
+  new RegExp(String.raw`^listener\.name\.(.{1,249}?)\.${MECHANISM}(${SECURITY_KEY})$`, "i"),
+  new RegExp(String.raw`^listener\.name\.([^.]+)\.${MECHANISM}(.+)$`, "i")
+]
+
+/** Undefined if the name has no listener prefix. */
+export const parseListenerKey = (name: string): ListenerKey | undefined => {
+  const match = PREFIXED[0]!.exec(name) ?? PREFIXED[1]!.exec(name)
+  if (match === null) return undefined
+  return { listener: match[1]!, mechanism: match[2]?.toLowerCase().replace(/[._]/g, "-"), key: match[3]! }
+}
+
+export const listenerKey = (listener: string, key: string, mechanism?: string): string =>
+  `listener.name.${listener}.${mechanism === undefined ? "" : `${mechanism}.`}`.toLowerCase() + key
+
+/** The definition of a broker config, with or without a listener prefix. */
+export const definitionOf = (name: string): ConfigDefinition | undefined => {
+  const definition = BROKER_CONFIGS.get(parseListenerKey(name)?.key ?? name)
+  return definition === undefined || definition.name === name ? definition : { ...definition, name }
+}
+
+/**
+ * The configuration as one listener, or one of its SASL mechanisms, sees it.
+ *
+ * Only static prefixed values count: earlier releases stored any prefixed key at run time without checking it.
+ */
+export const listenerView = (broker: BrokerConfig, listener: string, mechanism?: string): BrokerConfig => {
+  const own = new Map(broker.dynamicOwn)
+  for (const prefix of [listenerKey(listener, ""), listenerKey(listener, "", mechanism)]) {
+    for (const [name, value] of broker.staticValues) {
+      if (name.startsWith(prefix)) own.set(name.slice(prefix.length), value)
+    }
+  }
+  return broker.withDynamic(broker.dynamicDefault, own)
+}
+
+export type ClientAuth = "none" | "requested" | "required"
+
+/** Whether a listener asks clients for a certificate. SASL_SSL obeys only the prefixed key (KIP-684). */
+export const clientAuthOf = (
+  broker: { readonly text: (name: string) => string | null | undefined },
+  { name, protocol }: Listener
+): ClientAuth => {
+  if (!protocol.endsWith("SSL")) return "none"
+  const shared = protocol === "SSL" ? broker.text("ssl.client.auth") : undefined
+  return (broker.text(listenerKey(name, "ssl.client.auth")) || shared || "none") as ClientAuth
+}

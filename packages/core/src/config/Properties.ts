@@ -1,0 +1,33 @@
+/**
+ * Java's properties format, as Kafka's own `server.properties` is written: `key=value`, `key: value` or `key value`, comments
+ * with # or !, a backslash at the end of a line that goes on, and backslash escapes.
+ */
+export interface Property {
+  readonly name: string
+  readonly value: string
+  readonly line: number
+}
+
+const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", f: "\f" }
+
+const plain = (text: string): string =>
+  text.replace(/\\(?:u([0-9a-fA-F]{4})|(.))/g, (_, code: string | undefined, char: string) =>
+    code === undefined ? (ESCAPES[char] ?? char) : String.fromCharCode(Number.parseInt(code, 16))
+  )
+
+/** A line goes on when it ends in an odd number of backslashes. */
+const goesOn = (line: string): boolean => (/\\*$/.exec(line)?.[0].length ?? 0) % 2 === 1
+
+export function parseProperties(text: string): ReadonlyArray<Property> {
+  const lines = text.split(/\r\n|\r|\n/)
+  const properties: Array<Property> = []
+  for (let i = 0; i < lines.length; i++) {
+    const line = i + 1
+    let logical = lines[i]!.trimStart()
+    if (logical === "" || logical.startsWith("#") || logical.startsWith("!")) continue
+    while (goesOn(logical) && i + 1 < lines.length) logical = logical.slice(0, -1) + lines[++i]!.trimStart()
+    const match = /^((?:\\.|[^\\=:\s])*)\s*[=:]?\s*(.*)$/s.exec(logical)
+    properties.push({ name: plain(match?.[1] ?? logical), value: plain(match?.[2] ?? "").trimEnd(), line })
+  }
+  return properties
+}

@@ -1,0 +1,201 @@
+/**
+ * Applies the rule of `SettingRule.ts` to all broker configs of one node, whatever their source, and reports every problem.
+ *
+ * The result has no placeholders, no harmless keys of Kafka, and listener keys in their canonical spelling. The users of a JAAS file
+ * become JAAS keys of the listeners.
+ */
+import * as Result from "effect/Result"
+import { BrokerConfig } from "./BrokerConfig.ts"
+import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
+import { invalidReason, listElements } from "./ConfigDefinition.ts"
+import { resolvePlaceholders, type Surroundings } from "./ConfigProviders.ts"
+import { jaasText, jaasUsers, type LoginModule, parseJaas, parseJaasFile } from "./Jaas.ts"
+import {
+  clientAuthOf,
+  definitionOf,
+  type Listener,
+  listenerKey,
+  listenerView,
+  parseListenerKey
+} from "./ListenerConfig.ts"
+import { JAAS_FILE, KERBEROS_KEY, verdictOf } from "./SettingRule.ts"
+
+export interface SettingProblem {
+  /** The key, as it was written. */
+  readonly name: string
+  readonly message: string
+}
+
+export interface Review {
+  readonly values: ReadonlyMap<string, string>
+  /** Keys that were dropped because they have no meaning here. */
+  readonly harmless: ReadonlyArray<string>
+  readonly warnings: ReadonlyArray<string>
+  readonly problems: ReadonlyArray<SettingProblem>
+}
+
+export interface ReviewedNode {
+  /** Undefined if the listeners are invalid: the checks that need them are skipped. */
+  readonly listeners: ReadonlyArray<Listener> | undefined
+  readonly hasPeers: boolean
+  readonly surroundings: Surroundings
+}
+
+type Values = Map<string, string>
+type Report = (name: string, message: string) => void
+
+export const reviewSettings = (given: ReadonlyMap<string, string>, node: ReviewedNode): Review => {
+  const values: Values = new Map()
+  const harmless: Array<string> = []
+  const problems: Array<SettingProblem> = []
+  const report: Report = (name, message) => void problems.push({ name, message })
+  for (const [name, written] of given) {
+    const resolved = resolvePlaceholders(name, written, given, node.surroundings)
+    const value = Result.getOrElse(resolved, () => written).trim()
+    const verdict = verdictOf(name, value)
+    if (verdict.kind === "rejected") report(name, verdict.message)
+    else if (verdict.kind === "unknown") {
+      report(name, `${name} is not a broker config that chronik-effect knows: check the spelling, or leave it out.`)
+    } else if (verdict.kind === "harmless" && !BROKER_CONFIGS.has(name)) harmless.push(name)
+    else if (Result.isFailure(resolved)) report(name, resolved.failure)
+    else if (!name.startsWith("config.providers")) {
+      const kept = Result.flatMap(checkedValue(name, value), () => canonicalName(name, given, node.listeners))
+      if (Result.isFailure(kept)) report(name, kept.failure)
+      else values.set(kept.success, value)
+    }
+  }
+  const kerberos = harmless.find((name) => KERBEROS_KEY.test(name))
+  const usesSasl = node.listeners?.some(({ protocol }) => protocol.startsWith("SASL"))
+  if (
+    kerberos !== undefined &&
+    usesSasl &&
+    ![...given.keys()].some((name) => name.endsWith("sasl.enabled.mechanisms"))
+  ) {
+    report(
+      kerberos,
+      `${kerberos} asks for Kerberos, which is not supported. Set sasl.enabled.mechanisms=SCRAM-SHA-512.`
+    )
+  }
+  takeJaasFile(values, node, report)
+  checkMembership(values, node, report)
+  const broker = new BrokerConfig("standalone", values)
+  const warnings = (node.listeners ?? []).flatMap((listener) => checkListener(broker, listener, report))
+  return { values, harmless, warnings, problems }
+}
+
+const LOGIN_MODULES =
+  /^org\.apache\.kafka\.common\.security\.(plain\.Plain|scram\.Scram|oauthbearer\.OAuthBearer)LoginModule$/
+
+const modulesProblem = (modules: ReadonlyArray<LoginModule>): string | undefined =>
+  modules.every(({ name }) => name === undefined || LOGIN_MODULES.test(name))
+    ? undefined
+    : "it names a login module other than Kafka's PlainLoginModule, ScramLoginModule and OAuthBearerLoginModule"
+
+const checkedValue = (name: string, value: string): Result.Result<string, string> => {
+  const definition = definitionOf(name)
+  const reason = definition === undefined ? undefined : invalidReason(definition, value)
+  if (reason !== undefined) return Result.fail(`${reason}.`)
+  if (name.endsWith("sasl.oauthbearer.jwks.endpoint.url") && !/^$|^(file:|https?:\/\/[^/@]+(\/|$))/i.test(value)) {
+    return Result.fail(`${name} must begin with https://, http:// or file: and must not hold a user or a password.`)
+  }
+  if (!name.endsWith("sasl.jaas.config")) return Result.succeed(value)
+  const problem = Result.match(parseJaas(value), { onFailure: (why) => why, onSuccess: modulesProblem })
+  return problem === undefined
+    ? Result.succeed(value)
+    : Result.fail(
+        `${name} cannot be used: ${problem}. Write org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME="PASSWORD";`
+      )
+}
+
+const canonicalName = (
+  name: string,
+  given: ReadonlyMap<string, string>,
+  listeners: ReadonlyArray<Listener> | undefined
+): Result.Result<string, string> => {
+  const prefixed = parseListenerKey(name)
+  if (prefixed === undefined || listeners === undefined) return Result.succeed(name)
+  const names = [...listeners.map((one) => one.name), ...listElements(given.get("controller.listener.names") ?? "")]
+  const dotted = (text: string) => text.toLowerCase().replace(/[_-]/g, ".")
+  const meant =
+    names.find((one) => one.toLowerCase() === prefixed.listener.toLowerCase()) ??
+    names.find((one) => dotted(one) === dotted(prefixed.listener))
+  return meant === undefined
+    ? Result.fail(
+        `${name} is for a listener that this node does not have. Name one of ${names.join(", ")}, or remove it.`
+      )
+    : Result.succeed(listenerKey(meant, prefixed.key, prefixed.mechanism))
+}
+
+/** As in Kafka: a listener's own JAAS key, else the section `<listener>.KafkaServer`, else `KafkaServer`. Only PLAIN has users there. */
+const takeJaasFile = (values: Values, { listeners = [], surroundings }: ReviewedNode, report: Report): void => {
+  const path = values.get(JAAS_FILE)
+  values.delete(JAAS_FILE)
+  const withSasl = listeners.filter(({ protocol }) => protocol.startsWith("SASL"))
+  if (path === undefined || withSasl.length === 0) return
+  const fail = (reason: string) => report(JAAS_FILE, `${JAAS_FILE} names ${path}, which cannot be used: ${reason}.`)
+  const sections = Result.flatMap(surroundings.readText(path), parseJaasFile)
+  if (Result.isFailure(sections)) return fail(sections.failure)
+  for (const { name } of withSasl) {
+    const modules = sections.success.get(`${name.toLowerCase()}.KafkaServer`) ?? sections.success.get("KafkaServer")
+    if (modules === undefined) continue
+    const problem = modulesProblem(modules)
+    if (problem !== undefined) return fail(problem)
+    const users = [...jaasUsers(modules.filter((module) => module.name?.endsWith("PlainLoginModule")))]
+    if (users.some(([, password]) => /\$\{.*\}/.test(password))) {
+      return fail(
+        "a password in it is a Java system property. Move the users to sasl.jaas.config and use config.providers"
+      )
+    }
+    for (const mechanism of ["plain", "scram-sha-256", "scram-sha-512"]) {
+      const key = listenerKey(name, "sasl.jaas.config", mechanism)
+      const options = mechanism === "plain" ? users.map(([user, password]) => [`user_${user}`, password] as const) : []
+      if (!values.has(key)) values.set(key, jaasText(options))
+    }
+  }
+}
+
+const checkMembership = (values: Values, { listeners, hasPeers }: ReviewedNode, report: Report): void => {
+  const roles = listElements(values.get("process.roles") ?? "broker,controller")
+  if (!roles.includes("broker") || (!roles.includes("controller") && !hasPeers)) {
+    report(
+      "process.roles",
+      "process.roles must be broker,controller here. To join a cluster, give its nodes with --peer."
+    )
+  }
+  const key = "inter.broker.listener.name"
+  const between = listeners?.find(({ name }) => name === values.get(key)?.toUpperCase())
+  // TLS is not switched on implicitly: a node of an earlier release with the same file speaks plaintext to its peers.
+  if (hasPeers && between?.protocol.endsWith("SSL") && !values.has("security.inter.broker.protocol")) {
+    report(
+      key,
+      `${key} asks for TLS between nodes. Set security.inter.broker.protocol=SSL on all nodes at once, or PLAINTEXT to do without.`
+    )
+  }
+}
+
+/** Returns warnings. */
+const checkListener = (broker: BrokerConfig, listener: Listener, report: Report): ReadonlyArray<string> => {
+  const { name, protocol } = listener
+  const [authKey, mechanismsKey] = [listenerKey(name, "ssl.client.auth"), listenerKey(name, "sasl.enabled.mechanisms")]
+  if (!protocol.endsWith("SSL") && (broker.text(authKey) ?? "none") !== "none") {
+    report(
+      authKey,
+      `${authKey} needs TLS, but the listener is ${protocol}. Make it SSL or SASL_SSL, or remove the key.`
+    )
+  }
+  const listedIn = [mechanismsKey, "sasl.enabled.mechanisms"].find((key) => broker.staticValues.has(key))
+  if (protocol.startsWith("SASL") && listedIn !== undefined && broker.list(listedIn).includes("OAUTHBEARER")) {
+    if (!listenerView(broker, name, "OAUTHBEARER").text("sasl.oauthbearer.jwks.endpoint.url")) {
+      report(
+        listedIn,
+        `${listedIn} enables OAUTHBEARER on ${name}, and unsigned tokens are not accepted. Set sasl.oauthbearer.jwks.endpoint.url.`
+      )
+    }
+  }
+  const isExempt = protocol === "SASL_SSL" && !broker.staticValues.has(authKey)
+  return isExempt && clientAuthOf(broker, { name, protocol: "SSL" }) === "required"
+    ? [
+        `As in Kafka, ssl.client.auth does not apply to the SASL_SSL listener ${name}. To require certificates there, set ${authKey}=required.`
+      ]
+    : []
+}

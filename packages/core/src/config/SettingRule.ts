@@ -1,0 +1,172 @@
+/**
+ * The rule for broker configs: a setting about security or cluster membership is obeyed as Kafka obeys it, or it is rejected with a
+ * message that says what to write instead. Other settings of Kafka that have no meaning here are harmless.
+ *
+ * This module judges one key at a time. `SettingReview.ts` judges a node's settings together.
+ */
+import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
+import { KEPT, listElements, shown } from "./ConfigDefinition.ts"
+import { PROVIDER_CLASSES } from "./ConfigProviders.ts"
+import { type ListenerKey, listenerKey, parseListenerKey } from "./ListenerConfig.ts"
+
+export type Verdict =
+  | { readonly kind: "obeyed" | "harmless" }
+  /** Not a config of Kafka or of this broker, and not about security. */
+  | { readonly kind: "unknown" }
+  | { readonly kind: "rejected"; readonly message: string }
+
+/** A system property in Kafka, a broker config here. */
+export const JAAS_FILE = "java.security.auth.login.config"
+
+export const KERBEROS_KEY = /(^|\.)(sasl\.kerberos|gssapi)\./
+
+const SECURITY = "org.apache.kafka.common.security."
+const NO_JAVA = "names a Java class, which this broker cannot load"
+const USE_PEER = "Set it in a server.properties file (--config), or give each node with --peer"
+
+/** Keys that are rejected unless their value is one of `harmless`: the values that ask for what this broker does anyway. */
+const UNSUPPORTED: ReadonlyMap<string, readonly [reason: string, ...harmless: ReadonlyArray<string>]> = new Map([
+  ["alter.config.policy.class.name", [`${NO_JAVA}. Remove it, and restrict ALTER_CONFIGS with ACLs`]],
+  ["create.topic.policy.class.name", [`${NO_JAVA}. Remove it, and restrict CREATE with ACLs`]],
+  ["client.quota.callback.class", [`${NO_JAVA}. Remove it, and set client quotas with AlterClientQuotas`]],
+  ["security.providers", [`${NO_JAVA}. Remove it: TLS uses the OpenSSL of Node.js`]],
+  ["ssl.provider", ["names a Java security provider. Remove it: TLS uses the OpenSSL of Node.js", "SunJSSE"]],
+  ["ssl.trustmanager.algorithm", ["is not supported with this value. Write PKIX", "PKIX", "SunX509", "X509"]],
+  ["ssl.keymanager.algorithm", ["is not supported with this value. Write PKIX", "PKIX", "SunX509", "NewSunX509"]],
+  [
+    "ssl.engine.factory.class",
+    [`${NO_JAVA}. Remove it, and set ssl.keystore.location`, `${SECURITY}ssl.DefaultSslEngineFactory`]
+  ],
+  [
+    "principal.builder.class",
+    [
+      `${NO_JAVA}. Remove it, and derive names with ssl.principal.mapping.rules`,
+      `${SECURITY}authenticator.DefaultKafkaPrincipalBuilder`
+    ]
+  ],
+  [
+    "sasl.server.callback.handler.class",
+    [
+      `${NO_JAVA}. Remove it, and add users with "chronik-effect user add" or set sasl.oauthbearer.jwks.endpoint.url`,
+      `${SECURITY}plain.internals.PlainServerCallbackHandler`,
+      `${SECURITY}scram.internals.ScramServerCallbackHandler`,
+      `${SECURITY}oauthbearer.OAuthBearerValidatorCallbackHandler`,
+      `${SECURITY}oauthbearer.secured.OAuthBearerValidatorCallbackHandler`
+    ]
+  ],
+  [
+    "sasl.oauthbearer.jwt.validator.class",
+    [
+      `${NO_JAVA}. Remove it, and set sasl.oauthbearer.expected.audience and sasl.oauthbearer.expected.issuer`,
+      `${SECURITY}oauthbearer.DefaultJwtValidator`,
+      `${SECURITY}oauthbearer.BrokerJwtValidator`
+    ]
+  ],
+  ["controller.quorum.voters", [`cannot be set here. ${USE_PEER}`]],
+  ["controller.quorum.bootstrap.servers", [`cannot be set here. ${USE_PEER}`]],
+  ["controller.quorum.auto.join.enable", [`cannot be set here. ${USE_PEER}`, "false"]],
+  [
+    "zookeeper.connect",
+    ["asks for ZooKeeper, which this broker does not use. Remove it, and give each node with --peer"]
+  ],
+  ["cordoned.log.dirs", ['is not supported. Remove it, and empty the node with "chronik-effect cluster remove-node"']]
+])
+
+const anyOf = (patterns: string): RegExp =>
+  new RegExp(`^(?:${patterns.trim().replaceAll(".", "\\.").replaceAll("*", ".+").split(/\s+/).join("|")})$`)
+
+const HARMLESS = [
+  // How a Kafka broker logs in to other brokers, and client keys. Nodes here authenticate with the cluster secret.
+  anyOf(`sasl.mechanism sasl.mechanism.inter.broker.protocol sasl.mechanism.controller.protocol security.protocol
+    sasl.client.callback.handler.class sasl.login.* sasl.oauthbearer.assertion.* sasl.oauthbearer.client.credentials.*
+    sasl.oauthbearer.jwt.retriever.class sasl.oauthbearer.scope sasl.oauthbearer.token.endpoint.url`),
+  // These decide nothing about who is accepted. GSSAPI cannot be enabled.
+  anyOf(`sasl.kerberos.* sasl.oauthbearer.scope.claim.name sasl.oauthbearer.jwks.endpoint.retry.* ssl.protocol
+    ssl.secure.random.implementation early.start.listeners`),
+  // Tuning of Kafka's own quorum, threads and timers.
+  anyOf(`controller.quorum.*.ms controller.quorum.*.bytes controller.performance.* controller.socket.timeout.ms
+    metadata.log.* metadata.max.* internal.metadata.* initial.broker.registration.timeout.ms server.max.startup.time.ms
+    socket.connection.setup.* log.initial.task.delay.ms producer.id.expiration.check.interval.ms
+    unclean.leader.election.interval.ms group.consumer.regex.refresh.interval.ms zookeeper.*`),
+  // Features that this broker does not have.
+  anyOf(`group.share.* share.* group.streams.* remote.* follower.fetch.last.tiered.offset.enable kafka.metrics.*
+    metric.reporters metrics.* telemetry.max.bytes unstable.*`)
+]
+
+const ABOUT_SECURITY =
+  /^(ssl|sasl|tls|security|authorizer|principal|super|delegation|allow\.everyone|listener\.name|config\.providers|java\.security|controller\.quorum|ldap|plain|scram|oauthbearer|\w+\.authorizer|connections\.max\.reauth)\b/i
+const PER_LISTENER = /^(ssl\.|sasl\.(?!server\.max)|max\.connections$|connection\.failed\.|connections\.max\.reauth)/
+const PER_MECHANISM = /^(sasl\.(jaas|oauthbearer)\.|connections\.max\.reauth)/
+const PROVIDER_KEY = /^config\.providers(\.[^.]+\.(class|param\.(allowed\.paths|allowlist\.pattern)))?$/
+
+export const isAboutSecurity = (name: string): boolean => ABOUT_SECURITY.test(name)
+
+const rejected = (name: string, reason: string): Verdict => ({ kind: "rejected", message: `${shown(name)} ${reason}.` })
+
+const verdictOfKey = (name: string, key: string, value: string): Verdict => {
+  const definition = BROKER_CONFIGS.get(key)
+  if (definition !== undefined) return { kind: definition.documentation.startsWith(KEPT) ? "harmless" : "obeyed" }
+  if (PROVIDER_KEY.test(key) && key.endsWith(".class") && !PROVIDER_CLASSES.includes(value)) {
+    return rejected(name, `${NO_JAVA}. Write one of ${PROVIDER_CLASSES.join(", ")}`)
+  }
+  if (PROVIDER_KEY.test(key) || key === JAAS_FILE) return { kind: "obeyed" }
+  const [reason, ...harmless] = UNSUPPORTED.get(key) ?? []
+  if (reason !== undefined)
+    return value === "" || harmless.includes(value) ? { kind: "harmless" } : rejected(name, reason)
+  if (HARMLESS.some((pattern) => pattern.test(key))) return { kind: "harmless" }
+  return isAboutSecurity(name)
+    ? rejected(
+        name,
+        "looks like a security or cluster setting, but there is no such broker config. Correct it or remove it"
+      )
+    : { kind: "unknown" }
+}
+
+const verdictOfPrefixed = (name: string, { listener, mechanism, key }: ListenerKey, value: string): Verdict => {
+  if (mechanism === "gssapi") return { kind: "harmless" }
+  const verdict = verdictOfKey(name, key, value)
+  if (verdict.kind !== "obeyed") return verdict
+  if (PER_LISTENER.test(key)) {
+    return mechanism === undefined || PER_MECHANISM.test(key)
+      ? verdict
+      : rejected(name, `does not depend on the mechanism. Write ${shown(listenerKey(listener, key))}`)
+  }
+  // Kafka ignores the prefixed form of every other key.
+  return isAboutSecurity(key) || key.startsWith("max.connections")
+    ? rejected(name, `cannot be set for one listener. Write ${key} for the whole node`)
+    : { kind: "harmless" }
+}
+
+/** The class of one broker config. Whether the value of an obeyed key is valid is checked by its definition. */
+export const verdictOf = (name: string, value: string): Verdict => {
+  const prefixed = parseListenerKey(name)
+  return prefixed === undefined
+    ? verdictOfKey(name, name, value.trim())
+    : verdictOfPrefixed(name, prefixed, value.trim())
+}
+
+/** The keys of a listener's key store and trust store: the TLS settings that can change while the node runs. */
+export const isStoreKey = (key: string): boolean => /^ssl\.(keystore\.|truststore\.|key\.password$)/.test(key)
+
+/**
+ * Why a key cannot be set at run time, because it would not take effect; undefined if it can.
+ *
+ * `protocols` is the node's `listener.security.protocol.map`, or undefined for the default of all nodes.
+ */
+export const runTimeProblem = (name: string, value: string, protocols: string | undefined): string | undefined => {
+  const verdict = verdictOf(name, value)
+  if (verdict.kind === "rejected") return verdict.message
+  if (verdict.kind !== "obeyed" || !isAboutSecurity(name)) return undefined
+  const { listener, key } = parseListenerKey(name) ?? { listener: undefined, key: name }
+  if (!isStoreKey(key) && key !== "max.connections") {
+    return `${shown(name)} cannot be changed at run time. Change it in the node's configuration and restart the node.`
+  }
+  if (protocols === undefined) return `${shown(name)} belongs to one node. Give the broker id.`
+  const fitting = listElements(protocols)
+    .filter((pair) => key === "max.connections" || pair.endsWith("SSL"))
+    .map((pair) => listenerKey(pair.split(":")[0]!, key))
+  if (listener !== undefined && fitting.includes(name)) return undefined
+  return fitting.length === 0
+    ? `${shown(name)} has no effect, because this node has no TLS listener.`
+    : `${shown(name)} does not name a listener that it applies to. Write ${fitting.join(" or ")}.`
+}

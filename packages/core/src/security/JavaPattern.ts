@@ -1,0 +1,71 @@
+/**
+ * Translates a regular expression of Java into one of JavaScript that matches the same whole strings.
+ *
+ * Syntax without an equivalent (possessive quantifiers, intersections of classes, flags after the start) fails to compile.
+ */
+const POSIX: Readonly<Record<string, string>> = {
+  Alpha: "a-zA-Z",
+  Alnum: "a-zA-Z0-9",
+  ASCII: "\\x00-\\x7f",
+  Blank: " \\t",
+  Digit: "0-9",
+  Graph: "!-~",
+  Lower: "a-z",
+  Print: " -~",
+  Punct: "!-\\/:-@\\[-`{-~",
+  Space: " \\t-\\r",
+  Upper: "A-Z",
+  XDigit: "0-9a-fA-F",
+  s: " \\t-\\r"
+}
+const ANCHORS: Readonly<Record<string, string>> = { "\\A": "^", "\\z": "$", "\\Z": "$" }
+const PIECE = /\\Q[\s\S]*?(?:\\E|$)|\\[pPx]\{[^}]*\}|\\[\s\S]|\{\d+(?:,\d*)?\}|\[\^?\]?|&&|[\s\S]/gu
+
+const literal = (text: string): string =>
+  Array.from(text, (char) => `\\u{${char.codePointAt(0)!.toString(16)}}`).join("")
+const isSet = (piece: string | undefined): boolean => /^\\[dDsSwWpP]/.test(piece ?? "")
+
+const escapeOf = (piece: string, inClass: boolean): string => {
+  if (piece.startsWith("\\Q")) return literal(piece.slice(2).replace(/\\E$/, ""))
+  if (piece.startsWith("\\x{")) return `\\u${piece.slice(2)}`
+  if (/^\\[^a-zA-Z0-9]/.test(piece)) return literal(piece.slice(1))
+  const name = /^\\(?:[pP]\{(\w+)\}|([sS]))$/.exec(piece)
+  const set = POSIX[name?.[1] ?? name?.[2]?.toLowerCase() ?? ""]
+  const isNegated = /^\\[PS]/.test(piece)
+  if (set === undefined || (inClass && isNegated)) return (inClass ? undefined : ANCHORS[piece]) ?? piece
+  return inClass ? set : `[${isNegated ? "^" : ""}${set}]`
+}
+
+/** Undefined if the pattern is invalid or cannot be translated. */
+export const javaPattern = (pattern: string): RegExp | undefined => {
+  const [prefix = "", flags = ""] = /^\^?\(\?([isu]+)\)/.exec(pattern) ?? []
+  const pieces = pattern.slice(prefix.length).match(PIECE) ?? []
+  let source = ""
+  let inClass = false
+  for (const [i, piece] of pieces.entries()) {
+    if (piece.startsWith("\\")) source += escapeOf(piece, inClass)
+    else if (inClass && (piece.startsWith("[") || piece === "&&")) return undefined
+    else if (piece.startsWith("[")) {
+      inClass = true
+      source += piece.replace("]", "\\]")
+    } else if (piece === "]" && inClass) {
+      inClass = false
+      source += piece
+    } else if (piece === "-" && inClass && isSet(pieces[i - 1])) source += "\\-"
+    else source += piece === "]" || piece === "}" ? literal(piece) : piece
+  }
+  try {
+    // Compiled alone first: "a)|(b" must not become valid inside the group.
+    new RegExp(source, "u")
+    return new RegExp(`^(?:${source})$`, [...new Set(`${flags}u`)].join(""))
+  } catch {
+    return undefined
+  }
+}
+
+/** Java's replacement syntax (`\x`, `$0`, `${name}`) as JavaScript's. */
+export const javaReplacement = (text: string): string =>
+  text.replace(/\\([\s\S])|\$0(?!\d)|\$\{(\w+)\}/g, (_, char: string | undefined, group: string | undefined) => {
+    if (char !== undefined) return char === "$" ? "$$" : char
+    return group === undefined ? "$&" : `$<${group}>`
+  })

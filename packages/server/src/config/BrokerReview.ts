@@ -1,0 +1,18 @@
+/** A node's broker configs and listeners, checked together. The command line and the library both go through here. */
+import { resolvePlaceholders, type Surroundings } from "@chronik-effect/core/config/ConfigProviders.ts"
+import { type Review, reviewSettings } from "@chronik-effect/core/config/SettingReview.ts"
+import * as Result from "effect/Result"
+import { type ListenerSetting, listenersOf } from "./Listeners.ts"
+import type { NodeConfigValues } from "./NodeConfig.ts"
+
+export const reviewBroker = (
+  values: NodeConfigValues,
+  surroundings: Surroundings
+): Review & { readonly listeners: Result.Result<ReadonlyArray<ListenerSetting>, string> } => {
+  const { broker } = values
+  const resolved = (name: string, text: string) =>
+    Result.getOrElse(resolvePlaceholders(name, text, broker, surroundings), () => text)
+  const listeners = listenersOf(values, new Map([...broker].map(([name, text]) => [name, resolved(name, text)])))
+  const node = { listeners: Result.getOrUndefined(listeners), hasPeers: values.peers !== undefined, surroundings }
+  return { ...reviewSettings(broker, node), listeners }
+}

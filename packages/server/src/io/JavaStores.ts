@@ -1,0 +1,69 @@
+/** Reads JKS and PKCS12 stores into PEM. The libraries are large, so this module is loaded only by a node that uses TLS. */
+import type { StoreFormat } from "@chronik-effect/core/config/KeyStores.ts"
+import jks from "jks-js"
+import forge from "node-forge"
+import { pemOf } from "./Pem.ts"
+
+export interface JavaStore {
+  /** The first private key, decrypted; undefined if the store has none. */
+  readonly key: (password: string) => string | undefined
+  /** All certificates. */
+  readonly certificates: string
+  /** What Java trusts if this is a trust store: trusted entries and each key's own certificate, but not the chain of a key. */
+  readonly trusted: string
+}
+
+const certificatePem = (der: Uint8Array): string => pemOf("CERTIFICATE", der)
+
+const readJks = (bytes: Buffer, password: string): JavaStore => {
+  const entries = jks.parseJks(bytes, password)
+  const chains = entries.map((entry) =>
+    ("chain" in entry ? entry.chain : [entry.cert]).map(({ value }) => certificatePem(value))
+  )
+  const keyEntry = entries.find((entry) => "chain" in entry)
+  return {
+    key: (keyPassword) => keyEntry && jks.decrypt(keyEntry.protectedPrivateKey, keyPassword),
+    certificates: chains.flat().join(""),
+    trusted: chains.map((chain) => chain[0] ?? "").join("")
+  }
+}
+
+/** Java marks trusted entries with this attribute. The library keeps only attributes that have a name. */
+const TRUSTED = "trustedKeyUsage"
+forge.pki.oids["2.16.840.1.113894.746875.1.1"] = TRUSTED
+
+const derOf = (value: forge.asn1.Asn1): Buffer => Buffer.from(forge.asn1.toDer(value).getBytes(), "latin1")
+
+const openPkcs12 = (bytes: Buffer, password: string): forge.pkcs12.Pkcs12Pfx => {
+  const parsed = () => forge.asn1.fromDer(bytes.toString("latin1"))
+  try {
+    return forge.pkcs12.pkcs12FromAsn1(parsed(), password)
+  } catch (error) {
+    const utf8 = forge.util.encodeUtf8(password)
+    if (utf8 === password || /MAC/.test(String(error))) throw error
+    // The MAC, which has just been verified, takes the password as UTF-16. AES takes it as UTF-8, which the library does not know.
+    const whole = parsed()
+    return forge.pkcs12.pkcs12FromAsn1({ ...whole, value: whole.value.slice(0, 2) }, utf8)
+  }
+}
+
+const readPkcs12 = (bytes: Buffer, password: string): JavaStore => {
+  const { pki } = forge
+  const bags = openPkcs12(bytes, password).safeContents.flatMap(({ safeBags }) => safeBags)
+  const certificates = bags.filter(({ type }) => type === pki.oids.certBag)
+  const key = bags.find(({ type }) => type === pki.oids.keyBag || type === pki.oids.pkcs8ShroudedKeyBag)
+  // The library decodes RSA and leaves every other algorithm as ASN.1.
+  const pem = (some: typeof bags) =>
+    some.map(({ cert, asn1 }) => certificatePem(derOf(cert ? pki.certificateToAsn1(cert) : asn1))).join("")
+  const isTrusted = ({ attributes }: forge.pkcs12.Bag) =>
+    key === undefined || TRUSTED in attributes || "localKeyId" in attributes
+  return {
+    key: () => key && (key.key ? pki.privateKeyToPem(key.key) : pemOf("PRIVATE KEY", derOf(key.asn1))),
+    certificates: pem(certificates),
+    trusted: pem(certificates.filter(isTrusted))
+  }
+}
+
+/** Throws if the password is wrong or the store is damaged. */
+export const readJavaStore = (format: Exclude<StoreFormat, "PEM">, bytes: Buffer, password: string): JavaStore =>
+  format === "JKS" ? readJks(bytes, password) : readPkcs12(bytes, password)

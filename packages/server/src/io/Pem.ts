@@ -1,0 +1,86 @@
+/** Checks and orders keys and certificates in PEM before TLS gets them. Every function throws an `Error` that shows no secret. */
+import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto"
+
+export const pemOf = (label: string, der: Uint8Array): string =>
+  `-----BEGIN ${label}-----\n${Buffer.from(der)
+    .toString("base64")
+    .replace(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`
+
+interface Block {
+  readonly label: string
+  readonly text: string
+}
+
+/** In a properties file or a variable, the line breaks of PEM are blanks or the two characters `\n`. */
+const blocksOf = (text: string): ReadonlyArray<Block> => {
+  const blocks = Array.from(
+    text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----([\s\S]*?)-----END \1-----/g),
+    ([whole, label, body]) => ({
+      label: label!,
+      text: body!.includes("Proc-Type:") ? whole : pemOf(label!, Buffer.from(body!.replace(/\\[rn]/g, ""), "base64"))
+    })
+  )
+  if (blocks.length !== text.split("-----BEGIN ").length - 1) throw new Error("its PEM is incomplete")
+  return blocks
+}
+
+export const WRONG_PASSWORD = "its key is encrypted, and not with the password that is given here"
+
+const keyIn = (text: string, passphrase: string): KeyObject => {
+  const block = blocksOf(text).find(({ label }) => label.endsWith("PRIVATE KEY"))
+  if (block === undefined) throw new Error("it has no private key")
+  try {
+    return createPrivateKey({ key: block.text, passphrase })
+  } catch (cause) {
+    throw new Error(block.text.includes("ENCRYPTED") ? WRONG_PASSWORD : "its private key is damaged", { cause })
+  }
+}
+
+/** The decrypted key, and its certificate followed by the issuers. The certificates may come in any order. */
+export const identityOf = (
+  certificates: string,
+  keyText: string,
+  passphrase: string
+): { readonly cert: string; readonly key: string } => {
+  const key = keyIn(keyText, passphrase)
+  const all = blocksOf(certificates).flatMap(({ label, text }) =>
+    label.endsWith("CERTIFICATE") ? [new X509Certificate(text)] : []
+  )
+  const chain = new Map<string, X509Certificate>()
+  for (let next = all.find((one) => one.checkPrivateKey(key)); next !== undefined; ) {
+    const issued = next
+    chain.set(issued.fingerprint256, issued)
+    next = all.find((one) => !chain.has(one.fingerprint256) && issued.checkIssued(one))
+  }
+  if (chain.size === 0) throw new Error("none of its certificates matches its private key")
+  return { cert: [...chain.values()].join(""), key: key.export({ type: "pkcs8", format: "pem" }).toString() }
+}
+
+/** OpenSSL's trust settings, appended to a certificate: trusted for TLS servers and TLS clients. */
+const TRUSTED_FOR_TLS = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex")
+
+/**
+ * Makes every certificate a trust anchor, as in Java. OpenSSL ends a chain only at a self-signed certificate or at one that is marked as
+ * trusted, and Node's TLS server does not pass `allowPartialTrustChain` on.
+ */
+export const anchorsOf = (text: string): string => {
+  const anchors = blocksOf(text).flatMap((block) => {
+    if (!block.label.endsWith("CERTIFICATE")) return []
+    const certificate = new X509Certificate(block.text)
+    if (block.label === "TRUSTED CERTIFICATE" || certificate.checkIssued(certificate)) return [block.text]
+    return [pemOf("TRUSTED CERTIFICATE", Buffer.concat([certificate.raw, TRUSTED_FOR_TLS]))]
+  })
+  // With an empty list Node would trust the public authorities.
+  if (anchors.length === 0) throw new Error("it has no certificate")
+  return anchors.join("")
+}
+
+export const isValidNow = (cert: string): boolean => {
+  const { validFromDate, validToDate } = new X509Certificate(cert)
+  return validFromDate.getTime() <= Date.now() && Date.now() <= validToDate.getTime()
+}
+
+export const namesOf = (cert: string): { readonly subject: string; readonly alternatives: ReadonlyArray<string> } => {
+  const { subject, subjectAltName } = new X509Certificate(cert)
+  return { subject, alternatives: subjectAltName?.split(", ") ?? [] }
+}

@@ -1,0 +1,14 @@
+/** The environment and the files of this process, for settings that refer to them. */
+import { readFileSync } from "node:fs"
+import type { Surroundings } from "@chronik-effect/core/config/ConfigProviders.ts"
+import * as Result from "effect/Result"
+import { codeOf, reasonOf } from "./Thrown.ts"
+
+export const surroundings: Surroundings = {
+  env: process.env,
+  readText: (path) =>
+    Result.try({
+      try: () => readFileSync(path, "utf8"),
+      catch: (error) => `${path} cannot be read (${codeOf(error) ?? reasonOf(error)})`
+    })
+}

@@ -1,0 +1,150 @@
+/** Turns the `ssl.*` settings of one listener into what Node's TLS takes. The files are read again when they change. */
+import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { authoritiesFrom, keysFromJava, keysFromPkcs12, storeFormat } from "@chronik-effect/core/config/KeyStores.ts"
+import { listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
+import type { StoreValues } from "../config/LiveStores.ts"
+import type { NodeConfigShape } from "../config/NodeConfig.ts"
+import { bytesOfFile } from "../io/FileText.ts"
+import { readJavaStore } from "../io/JavaStores.ts"
+import { anchorsOf, identityOf, isValidNow, namesOf, WRONG_PASSWORD } from "../io/Pem.ts"
+import { reasonOf } from "../io/Thrown.ts"
+import { CertificateRefused, type TlsFiles } from "../io/TlsServer.ts"
+
+const GIVE_PASSWORD = "Give that of a PEM key as ssl.key.password, that of a store as ssl.keystore.password."
+const CHECK_TRUST_STORE = "Check ssl.truststore.location and ssl.truststore.password."
+
+const refuse = (reason: string, remedy?: string) =>
+  new CertificateRefused({ reason, ...(remedy === undefined ? {} : { remedy }) })
+
+/** PEM that is written into a setting, or a file. */
+interface Source {
+  /** The key or the path, for messages. */
+  readonly name: string
+  /** The same object until the content changes. */
+  readonly bytes: () => Buffer
+}
+
+/** A listener's own file wins over the node's inline PEM. */
+const sourceOf = (
+  view: BrokerConfig,
+  inline: string,
+  location: string,
+  file = view.text(location)
+): Source | undefined => {
+  const text = view.dynamicOwn.get(location) && !view.dynamicOwn.has(inline) ? undefined : view.text(inline)
+  if (!text) return file ? { name: file, bytes: bytesOfFile(file) } : undefined
+  const bytes = Buffer.from(text)
+  return { name: inline, bytes: () => bytes }
+}
+
+const isWrongPassword = (error: unknown): boolean => /password|Cannot recover key|is encrypted/i.test(reasonOf(error))
+
+const readIdentity = (view: BrokerConfig, chain: Source, key: Source) => {
+  const [storePassword, keyPassword] = [view.text("ssl.keystore.password"), view.text("ssl.key.password")]
+  const bytes = chain.bytes()
+  const format = storeFormat(bytes)
+  if (format === undefined) throw refuse(`${chain.name} holds no PEM, PKCS12 or JKS.`)
+  try {
+    if (format === "PEM") return identityOf(String(bytes), String(key.bytes()), keyPassword || storePassword || "")
+    const store = readJavaStore(format, bytes, storePassword || (format === "PKCS12" && keyPassword) || "")
+    return identityOf(store.certificates, store.key(keyPassword || storePassword || "") ?? "", "")
+  } catch (error) {
+    if (isWrongPassword(error)) throw refuse(`${chain.name}: ${WRONG_PASSWORD}.`, GIVE_PASSWORD)
+    const convert = format === "JKS" ? keysFromJava(chain.name) : keysFromPkcs12(chain.name)
+    throw refuse(`${chain.name}: ${reasonOf(error)}.`, format === "PEM" ? undefined : `${convert}.`)
+  }
+}
+
+const readAnchors = (view: BrokerConfig, source: Source): string => {
+  const bytes = source.bytes()
+  const format = storeFormat(bytes) ?? "PEM"
+  const password = view.text("ssl.truststore.password") ?? ""
+  try {
+    return anchorsOf(format === "PEM" ? String(bytes) : readJavaStore(format, bytes, password).trusted)
+  } catch (error) {
+    const convert = format === "PEM" || isWrongPassword(error) ? "" : ` ${authoritiesFrom(format, source.name)}.`
+    throw refuse(
+      `the trust store ${source.name} cannot be read: ${reasonOf(error).replace(/[.?]$/, "")}.`,
+      CHECK_TRUST_STORE + convert
+    )
+  }
+}
+
+/** Java's name of a suite as OpenSSL's: `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` → `ECDHE-RSA-AES128-GCM-SHA256`. */
+const suiteName = (name: string): string =>
+  name.includes("_WITH_")
+    ? name
+        .replace(/^TLS_(RSA_)?/, "")
+        .replace(/(^|_)WITH_/, "$1")
+        .replace(/AES_(\d+)/, "AES$1")
+        .replace("_CBC_", "_")
+        .replace(/CHACHA20_POLY1305_SHA256$/, "CHACHA20_POLY1305")
+        .replaceAll("_", "-")
+    : name
+
+const protocolsOf = (view: BrokerConfig): TlsFiles => {
+  const listed = view.list("ssl.enabled.protocols")
+  const has = (version: string) => listed.length === 0 || listed.includes(version)
+  const suites = view.list("ssl.cipher.suites").map(suiteName)
+  // If no suite of TLS 1.3 is listed, OpenSSL would use its default suites with that version.
+  const has13 = has("TLSv1.3") && (suites.length === 0 || suites.some((name) => name.startsWith("TLS_")))
+  if (!has13 && !has("TLSv1.2")) {
+    throw refuse("ssl.cipher.suites has no suite of TLS 1.3.", "Add TLS_AES_256_GCM_SHA384, or enable TLSv1.2.")
+  }
+  return {
+    minVersion: has("TLSv1.2") ? "TLSv1.2" : "TLSv1.3",
+    maxVersion: has13 ? "TLSv1.3" : "TLSv1.2",
+    ...(suites.length === 0 ? {} : { ciphers: suites.join(":") })
+  }
+}
+
+const viewOf = ({ broker }: NodeConfigShape, listener: string, live: StoreValues): BrokerConfig =>
+  listenerView(new BrokerConfig(broker.profile, new Map([...broker.staticValues, ...live])), listener)
+
+/** `listener` is empty for the settings without a prefix. The result throws if the stores cannot be used. */
+export const storeReader = (config: NodeConfigShape, listener: string, live: StoreValues): (() => TlsFiles) => {
+  const view = viewOf(config, listener, live)
+  const keyFile = view.dynamicOwn.has("ssl.keystore.location") ? undefined : config.tlsKeyFile
+  const chain = sourceOf(view, "ssl.keystore.certificate.chain", "ssl.keystore.location")
+  const key = sourceOf(view, "ssl.keystore.key", "ssl.keystore.location", keyFile) ?? chain
+  const trusted = sourceOf(view, "ssl.truststore.certificates", "ssl.truststore.location")
+  let last: { readonly from: ReadonlyArray<Buffer | undefined>; readonly files: TlsFiles } | undefined
+  return () => {
+    if (chain === undefined || key === undefined) {
+      const own = listener === "" ? "" : ` or ${listenerKey(listener, "ssl.keystore.location")}`
+      throw refuse(
+        `none is given. Name its file with --tls-cert${own}; "chronik-effect cert dev" makes one to try out.`
+      )
+    }
+    const from = [chain, key, trusted].map((source) => source?.bytes())
+    if (last?.from.every((bytes, i) => bytes === from[i])) return last.files
+    const ca = trusted === undefined ? {} : { ca: readAnchors(view, trusted) }
+    last = { from, files: { ...protocolsOf(view), ...readIdentity(view, chain, key), ...ca } }
+    return last.files
+  }
+}
+
+/** Throws if a certificate that is expired, or not yet valid, would replace a valid one. */
+export const checkValidity = (current: TlsFiles, next: TlsFiles): void => {
+  if (!isValidNow(next.cert!) && isValidNow(current.cert!)) {
+    throw refuse("the new certificate is expired or not valid yet.", "Give one that is valid now.")
+  }
+}
+
+/** Kafka's checks of a key store that is set at run time. */
+export const checkNames = (view: BrokerConfig, current: TlsFiles, next: TlsFiles): void => {
+  const [before, after] = [namesOf(current.cert!), namesOf(next.cert!)]
+  if (before.subject !== after.subject && !view.boolean("ssl.allow.dn.changes")) {
+    throw refuse(
+      "the new certificate has another subject.",
+      "To allow that, start the node with ssl.allow.dn.changes=true."
+    )
+  }
+  const lost = before.alternatives.filter((name) => !after.alternatives.includes(name))
+  if (lost.length > 0 && !view.boolean("ssl.allow.san.changes")) {
+    throw refuse(
+      `the new certificate lacks ${lost.join(", ")}.`,
+      "To allow that, start the node with ssl.allow.san.changes=true."
+    )
+  }
+}
