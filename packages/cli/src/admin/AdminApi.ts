@@ -239,6 +239,8 @@ export interface Acl extends AclAsked {
 export interface RecordHeader {
   readonly name: string
   readonly value: string | null
+  /** The exact bytes, if they are not valid UTF-8. When a record is written, it takes precedence over `value`. */
+  readonly valueBase64?: string | undefined
 }
 
 export interface RecordView {

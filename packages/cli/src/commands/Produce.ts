@@ -1,7 +1,7 @@
 /**
  * `produce`: lines, files or JSON as records of one topic, in order, each acknowledged before the command ends.
  */
-import { createReadStream } from "node:fs"
+import { createReadStream, existsSync, statSync } from "node:fs"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -14,7 +14,8 @@ import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
 import { switched } from "./Flags.ts"
-import { type Addressed, type InputForm, Lines, recordOf, recordOfLine } from "./RecordInput.ts"
+import { type InputForm, isSkipped, Lines, recordOf, recordOfLine } from "./RecordInput.ts"
+import type { Addressed } from "./RecordJson.ts"
 import { withClient } from "./WithClient.ts"
 
 const LINE_BYTES_MAX = 64 * 1024 * 1024
@@ -46,31 +47,72 @@ function formOf(parsed: Parsed): InputForm {
   }
 }
 
+interface Chunk {
+  readonly records: ReadonlyArray<Addressed>
+  /** Where the chunk ends, for messages: "line 7 of FILE". */
+  readonly end: string
+}
+
 /** The records of one source, a chunk at a time, so that a stream of any length needs little memory. */
-async function* recordsOf(path: string, whole: boolean, form: InputForm): AsyncGenerator<ReadonlyArray<Addressed>> {
+async function* chunksOf(path: string, whole: boolean, form: InputForm): AsyncGenerator<Chunk> {
   const stream: AsyncIterable<Uint8Array> = path === STDIN ? process.stdin : createReadStream(path)
   const name = path === STDIN ? "the input" : path
   const lines = new Lines(LINE_BYTES_MAX)
   const pieces: Array<Uint8Array> = []
-  const read = (line: Uint8Array) => recordOfLine(line, form, `Line ${lines.count} of ${name}`)
+  const read = (found: Iterable<Uint8Array>): Chunk => {
+    const records: Array<Addressed> = []
+    for (const line of found) {
+      if (!isSkipped(line, form)) records.push(recordOfLine(line, form, `Line ${lines.count} of ${name}`))
+    }
+    return { records, end: `line ${lines.count} of ${name}` }
+  }
   try {
     for await (const chunk of stream) {
       if (whole) pieces.push(chunk)
-      else yield Array.from(lines.push(chunk), read)
+      else yield read(lines.push(chunk))
     }
   } catch (error) {
     if (error instanceof CliFailure) throw error
     throw new CliFailure(`${name} cannot be read: ${error instanceof Error ? error.message : error}.`)
   }
-  yield whole ? [recordOf(form.key, Buffer.concat(pieces), form)] : Array.from(lines.end(), read)
+  yield whole ? { records: [recordOf(form.key, Buffer.concat(pieces), form)], end: name } : read(lines.end())
 }
+
+const highestPartition = (records: ReadonlyArray<Addressed>): number =>
+  records.reduce((highest, { partition = 0 }) => Math.max(highest, partition), 0)
+
+/** Parses JSON files before anything is written, and returns the highest partition that they name. A pipe cannot be read twice. */
+async function checkFiles(paths: ReadonlyArray<string>, form: InputForm): Promise<number> {
+  let highest = 0
+  for (const path of paths) {
+    if (path === STDIN || path.startsWith("/dev/") || !isFile(path)) continue
+    for await (const { records } of chunksOf(path, false, form)) highest = Math.max(highest, highestPartition(records))
+  }
+  return highest
+}
+
+const isFile = (path: string): boolean => existsSync(path) && statSync(path).isFile()
+
+/** How far a run has come. */
+interface Progress {
+  written: number
+  /** The end of the last chunk that was acknowledged completely. */
+  upTo: string
+  /** Records that were sent, but whose chunk is not acknowledged completely. */
+  inFlight: number
+}
+
+const counted = (count: number): string => `${count} ${count === 1 ? "record" : "records"}`
+
+const howFar = ({ written, upTo, inFlight }: Progress, topic: string): string =>
+  `${counted(written)} written to ${topic}${written === 0 ? "" : `, up to and including ${upTo}`}.` +
+  (inFlight === 0 ? "" : ` The next ${counted(inFlight)} may have been written, in part or in full.`)
 
 interface Sending {
   readonly producer: Producer
   readonly topic: string
   readonly partitions: number
   readonly partition: number | undefined
-  sent: number
 }
 
 /** Sends in batches of one partition each; a record without a key goes where the others of its chunk go. */
@@ -91,12 +133,6 @@ const send = (sending: Sending, records: ReadonlyArray<Addressed>): Effect.Effec
       ([partition, batch]) =>
         Effect.forEach(batchesOf(batch), (part) => sending.producer.send(sending.topic, partition, part)),
       { concurrency: 8, discard: true }
-    ).pipe(
-      Effect.tap(() =>
-        Effect.sync(() => {
-          sending.sent += records.length
-        })
-      )
     )
   })
 
@@ -106,8 +142,11 @@ function* batchesOf(records: ReadonlyArray<Addressed>): Generator<ReadonlyArray<
   const timestamp = Date.now()
   const timed = records.map((record) => (record.timestamp === undefined ? { ...record, timestamp } : record))
   for (let i = 0; i < timed.length; i++) {
-    const { key, value } = timed[i]!
-    const size = (key?.length ?? 0) + (value?.length ?? 0)
+    const { key, value, headers = [] } = timed[i]!
+    const size = [{ key, value }, ...headers].reduce(
+      (sum, one) => sum + (one.key?.length ?? 0) + (one.value?.length ?? 0),
+      0
+    )
     if (i > from && bytes + size > BATCH_BYTES_MAX) {
       yield timed.slice(from, i)
       from = i
@@ -150,29 +189,55 @@ export async function produce(parsed: Parsed): Promise<number> {
   const partition =
     partitionText === undefined ? undefined : readInt(partitionText, "--partition", 0, 2 ** 31 - 1, "a partition")
   const sources = parsed.flags.get("file") ?? [STDIN]
-  const sent = await withClient(parsed, (client) =>
+  const whole = switched(parsed, "whole")
+  const highest = form.json && !whole ? await checkFiles(sources, form) : 0
+  const progress: Progress = { written: 0, upTo: "", inFlight: 0 }
+  await withClient(parsed, (client) =>
     Effect.gen(function* () {
       const partitions = yield* partitionsOf(client, topic)
       if (partition !== undefined && partition >= partitions) {
         return yield* Effect.fail(usage(`Topic ${topic} has no partition ${partition}: it has ${partitions}, from 0.`))
       }
+      if (highest >= partitions) yield* requirePartition(client, topic, highest)
       const producer = yield* makeProducer(client, { acks, codec, idempotent: acks === -1 })
-      const sending: Sending = { producer, topic, partitions, partition, sent: 0 }
+      const sending: Sending = { producer, topic, partitions, partition }
       for (const source of sources) {
-        const chunks = recordsOf(source, switched(parsed, "whole"), form)
+        const chunks = chunksOf(source, whole, form)
         while (true) {
           const next = yield* Effect.tryPromise({ try: () => chunks.next(), catch: asFailure })
           if (next.done === true) break
-          if (next.value.length > 0) yield* send(sending, next.value)
+          const { records, end } = next.value
+          const needed = highestPartition(records)
+          if (needed >= partitions) yield* requirePartition(client, topic, needed)
+          progress.inFlight = records.length
+          yield* send(sending, records)
+          Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0 })
         }
       }
-      return sending.sent
     })
-  )
-  if (!switched(parsed, "quiet"))
-    process.stderr.write(`${sent} ${sent === 1 ? "record" : "records"} written to ${topic}.\n`)
+  ).catch((error: unknown) => {
+    if (!(error instanceof CliFailure) || progress.written + progress.inFlight === 0) throw error
+    throw new CliFailure(`${error.message}\n${howFar(progress, topic)}`, error.exitCode, { cause: error })
+  })
+  if (!switched(parsed, "quiet")) process.stderr.write(`${counted(progress.written)} written to ${topic}.\n`)
   return 0
 }
+
+/** Asks the broker again, because the topic may have grown since the command started. */
+const requirePartition = (
+  client: KafkaClient,
+  topic: string,
+  partition: number
+): Effect.Effect<void, ClientError | CliFailure> =>
+  Effect.flatMap(partitionsOf(client, topic), (partitions) =>
+    partition < partitions
+      ? Effect.void
+      : Effect.fail(
+          new CliFailure(
+            `The input names partition ${partition}, but topic ${topic} has only ${partitions}. Add partitions with "chronik-effect topic alter ${topic} --partitions ${partition + 1}".`
+          )
+        )
+  )
 
 const asFailure = (error: unknown): CliFailure =>
   error instanceof CliFailure ? error : new CliFailure(error instanceof Error ? error.message : String(error))

@@ -3,6 +3,7 @@
  */
 import { once } from "node:events"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import { recordAsJson } from "./RecordJson.ts"
 
 export interface OutputForm {
   readonly json: boolean
@@ -10,37 +11,6 @@ export interface OutputForm {
   readonly keySeparator: string | undefined
   /** Behind each record. */
   readonly delimiter: string
-}
-
-const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
-
-/** Text where the bytes are text, base64 under another name where they are not. */
-const field = (name: string, bytes: Uint8Array | null): Record<string, string | null> => {
-  if (bytes === null) return { [name]: null }
-  try {
-    return { [name]: strict.decode(bytes) }
-  } catch {
-    return { [`${name}Base64`]: Buffer.from(bytes).toString("base64") }
-  }
-}
-
-export function recordAsJson(topic: string, partition: number, record: ReadRecord): string {
-  const headers: Record<string, Array<string | null>> = Object.create(null)
-  for (const { key, value } of record.headers) {
-    const text = value === null ? null : Buffer.from(value).toString()
-    const others = headers[key]
-    if (others === undefined) headers[key] = [text]
-    else others.push(text)
-  }
-  return JSON.stringify({
-    topic,
-    partition,
-    offset: record.offset,
-    timestamp: record.timestamp,
-    ...field("key", record.key),
-    ...field("value", record.value),
-    headers
-  })
 }
 
 const partsOf = (topic: string, partition: number, record: ReadRecord, form: OutputForm): ReadonlyArray<Uint8Array> => {

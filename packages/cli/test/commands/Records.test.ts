@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { CliFailure } from "../../src/CliFailure.ts"
 import { startOf } from "../../src/commands/Consume.ts"
 import { type InputForm, Lines, recordOfLine } from "../../src/commands/RecordInput.ts"
+import { commandLine } from "./CommandLine.ts"
 
 // Each test starts several processes, which share the machine with other tests.
 vi.setConfig({ testTimeout: 120_000 })
@@ -113,7 +114,34 @@ describe("produce and consume", () => {
   it("say which line is wrong", async () => {
     const { code, err } = await run(["produce", "wrong", "--json"], '{"value":"a"}\n{"valu":"b"}\n')
     expect(code).toBe(2)
-    expect(err).toContain('Line 2 of the input is no record in JSON: there is no field "valu"')
+    expect(err).toContain('Line 2 of the input is not a valid JSON record: there is no field "valu"')
+  })
+})
+
+describe("produce --json --file", () => {
+  const produce = (topic: string, text: string) => {
+    writeFileSync(join(folder, topic), text)
+    return commandLine("produce", topic, "--json", "--file", join(folder, topic), "-b", broker.bootstrap)
+  }
+  const many = `{"value":"${"x".repeat(1_000)}"}\n`.repeat(100)
+
+  it.each([
+    ["invalid", '{"valueBase64":"not base64!!"}', "Line 101 of"],
+    ["narrow", '{"partition":2}', "topic alter narrow --partitions 3"]
+  ])("writes nothing if a late line cannot be written (%s)", async (topic, line, message) => {
+    await produce(topic, "\n")
+    const { code, stderr } = await produce(topic, many + line)
+    expect(code).not.toBe(0)
+    expect(stderr).toContain(message)
+    expect(await commandLine("consume", topic, "-b", broker.bootstrap)).toMatchObject({ code: 0, stdout: "" })
+  })
+
+  it("reports how far it got when the broker rejects a record", async () => {
+    const { code, stderr } = await produce("half", `${many}{"value":"${"x".repeat(2_000_000)}"}\n`)
+    expect(code).toBe(1)
+    expect(stderr).toMatch(
+      /MESSAGE_TOO_LARGE.*\n100 records written to half, up to and including line 100 of .*The next 1 record may/
+    )
   })
 })
 

@@ -146,7 +146,7 @@ function Whole({ record }: { readonly record: RecordItem }) {
         {record.headers.map((header, i) => (
           <div key={`${i}${header.name}`}>
             <dt>{header.name}</dt>
-            <dd>{header.value ?? "null"}</dd>
+            <dd>{header.valueBase64 === undefined ? (header.value ?? "null") : `${header.valueBase64} (base64)`}</dd>
           </div>
         ))}
       </dl>

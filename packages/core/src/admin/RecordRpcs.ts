@@ -3,7 +3,12 @@ import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
 
-export const RecordHeaderView = Schema.Struct({ name: Schema.String, value: Schema.NullOr(Schema.String) })
+export const RecordHeaderView = Schema.Struct({
+  name: Schema.String,
+  value: Schema.NullOr(Schema.String),
+  /** The exact bytes, if they are not valid UTF-8. When a record is written, it takes precedence over `value`. */
+  valueBase64: Schema.optional(Schema.String)
+})
 
 export const RecordView = Schema.Struct({
   topic: Schema.String,

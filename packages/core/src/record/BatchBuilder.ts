@@ -89,7 +89,7 @@ export class BatchBuilder {
     const key = record.key ?? null
     const value = record.value ?? null
     const headers = record.headers ?? NO_HEADERS
-    const headerKeys = headers.map((header) => utf8Bytes(header.key))
+    const headerKeys = headers.map((header) => header.keyBytes ?? utf8Bytes(header.key))
     let length = 1 + varlongSize(timestampDelta) + varintSize(offsetDelta) + fieldSize(key) + fieldSize(value)
     length += varintSize(headers.length)
     for (let i = 0; i < headers.length; i++) length += fieldSize(headerKeys[i]!) + fieldSize(headers[i]!.value)

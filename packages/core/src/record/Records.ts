@@ -19,9 +19,12 @@ import { CompressionFault, type Decompressor } from "./Compression.ts"
 import * as RecordBatch from "./RecordBatch.ts"
 
 const VARINT_SHIFT_MAX = 28
+const BYTE_ORDER_MARK_START = 0xef
 
 export interface RecordHeader {
   readonly key: string
+  /** The exact bytes of the name. A reader sets them only if `key` may not encode to them: invalid UTF-8, or a byte order mark. */
+  readonly keyBytes?: Uint8Array
   readonly value: Uint8Array | null
 }
 
@@ -164,10 +167,11 @@ export class RecordReader {
       const valueLength = readVarint(cursor)
       const valueStart = cursor.pos
       if (valueLength > 0) cursor.pos += valueLength
-      headers.push({
-        key: utf8Text(this.bytes, keyStart, keyStart + keyLength),
-        value: valueLength < 0 ? null : this.bytes.subarray(valueStart, valueStart + valueLength)
-      })
+      const keyBytes = this.bytes.subarray(keyStart, keyStart + keyLength)
+      const key = utf8Text(keyBytes)
+      const value = valueLength < 0 ? null : this.bytes.subarray(valueStart, valueStart + valueLength)
+      const isExact = keyBytes[0] !== BYTE_ORDER_MARK_START && !key.includes("\ufffd")
+      headers.push(isExact ? { key, value } : { key, keyBytes, value })
     }
     return headers
   }

@@ -5,6 +5,7 @@ import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Clock, Effect, Option, Stream } from "effect"
 import * as Admin from "../client/kafka/Admin.ts"
+import { decodeBase64 } from "../client/kafka/Base64.ts"
 import { makeProducer } from "../client/kafka/Produce.ts"
 import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "../client/kafka/TopicReader.ts"
 import { adminErrorOf, type OwnKafka } from "./OwnKafka.ts"
@@ -45,6 +46,13 @@ const textOf = (bytes: Uint8Array, cut: boolean): string | undefined => {
   return undefined
 }
 
+const headerValueOf = (bytes: Uint8Array | null): { value: string | null; valueBase64?: string } => {
+  const value = bytes === null ? null : textOf(bytes, false)
+  return value !== undefined
+    ? { value }
+    : { value: lenient.decode(bytes!), valueBase64: Buffer.from(bytes!).toString("base64") }
+}
+
 export const viewOf = (topic: string, record: FoundRecord, valueBytesMax: number): RecordView => {
   const base64: Array<"key" | "value"> = []
   const field = (name: "key" | "value", bytes: Uint8Array | null, bytesMax: number): string | null => {
@@ -67,7 +75,7 @@ export const viewOf = (topic: string, record: FoundRecord, valueBytesMax: number
     ...(base64.length === 0 ? {} : { base64 }),
     headers: record.headers.map((header) => ({
       name: header.key,
-      value: header.value === null ? null : lenient.decode(header.value)
+      ...headerValueOf(header.value)
     })),
     valueBytes: record.value?.length ?? 0
   }
@@ -135,8 +143,17 @@ const toWrite = (
   timestamp,
   key: bytesOf(record.key ?? null, record.base64?.includes("key") === true),
   value: bytesOf(record.value, record.base64?.includes("value") === true),
-  headers: (record.headers ?? []).map(({ name, value }) => ({ key: name, value: bytesOf(value, false) }))
+  headers: (record.headers ?? []).map(({ name, value, valueBase64 }) => ({
+    key: name,
+    value: bytesOf(valueBase64 ?? value, valueBase64 !== undefined)
+  }))
 })
+
+const hasInvalidBase64 = (record: typeof RecordToWrite.Type): boolean =>
+  [
+    ...(record.base64 ?? []).map((name) => record[name]),
+    ...(record.headers ?? []).map(({ valueBase64 }) => valueBase64)
+  ].some((text) => typeof text === "string" && decodeBase64(text) === undefined)
 
 /** In Kafka's protocol: the end. */
 const ALL = -1
@@ -158,33 +175,35 @@ export const recordHandlers = (kafka: OwnKafka) => ({
       Stream.mapError((error) => (error._tag === "ClientError" ? adminErrorOf(error) : error))
     ),
   Produce: (asked: { readonly topic: string; readonly records: ReadonlyArray<typeof RecordToWrite.Type> }) =>
-    kafka((client) =>
-      Effect.gen(function* () {
-        const { topic, records } = asked
-        const now = yield* Clock.currentTimeMillis
-        const { length: count } = (yield* client.placement(topic)).partitions
-        const free = now % count
-        const placed = records.map((record, at) => {
-          const input = toWrite(record, now)
-          return {
-            at,
-            input,
-            partition: record.partition ?? (input.key === null ? free : partitionOfKey(input.key, count))
-          }
-        })
-        const producer = yield* makeProducer(client)
-        const offsets: Array<{ readonly partition: number; readonly offset: number }> = []
-        for (const [partition, part] of Map.groupBy(placed, (one) => one.partition)) {
-          const { baseOffset } = yield* producer.send(
-            topic,
-            partition,
-            part.map(({ input }) => input)
-          )
-          part.forEach(({ at }, i) => {
-            offsets[at] = { partition, offset: baseOffset + i }
+    asked.records.some(hasInvalidBase64)
+      ? Effect.fail(new InvalidInput({ message: "A record has invalid base64. Nothing was written." }))
+      : kafka((client) =>
+          Effect.gen(function* () {
+            const { topic, records } = asked
+            const now = yield* Clock.currentTimeMillis
+            const { length: count } = (yield* client.placement(topic)).partitions
+            const free = now % count
+            const placed = records.map((record, at) => {
+              const input = toWrite(record, now)
+              return {
+                at,
+                input,
+                partition: record.partition ?? (input.key === null ? free : partitionOfKey(input.key, count))
+              }
+            })
+            const producer = yield* makeProducer(client)
+            const offsets: Array<{ readonly partition: number; readonly offset: number }> = []
+            for (const [partition, part] of Map.groupBy(placed, (one) => one.partition)) {
+              const { baseOffset } = yield* producer.send(
+                topic,
+                partition,
+                part.map(({ input }) => input)
+              )
+              part.forEach(({ at }, i) => {
+                offsets[at] = { partition, offset: baseOffset + i }
+              })
+            }
+            return offsets
           })
-        }
-        return offsets
-      })
-    )
+        )
 })
