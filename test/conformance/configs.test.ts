@@ -73,6 +73,8 @@ const ABSENT: Readonly<Record<string, string>> = {
 const ADDED: Readonly<Record<string, string>> = {
   "allow.everyone.if.no.acl.found": "a key of Kafka's authorizer, which is a plugin there",
   "audit.log.enable": "who did what, in the log",
+  "log.scrub.bytes.per.second": "Kafka has no scrub",
+  "log.scrub.interval.ms": "Kafka has no scrub",
   "super.users": "a key of Kafka's authorizer, which is a plugin there",
   "metadata.acks": "when a change of configs is answered in a cluster"
 }

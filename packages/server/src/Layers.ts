@@ -43,6 +43,7 @@ import * as BatchProposer from "./replication/BatchProposer.ts"
 import type * as Partitions from "./replication/Partitions.ts"
 import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
+import * as Scrub from "./storage/cleaning/Scrub.ts"
 import { migrate } from "./storage/directory/Migration.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
 import * as PartitionStores from "./storage/log/PartitionStores.ts"
@@ -169,6 +170,15 @@ const Cleaning = Layer.unwrap(
         }
       }
     })
+  )
+)
+
+const Scrubbing = Layer.unwrap(
+  Effect.map(MetadataStore, (metadata) =>
+    Scrub.layer(() => ({
+      bytesPerSecond: metadata.brokerConfig().integer("log.scrub.bytes.per.second"),
+      intervalMs: metadata.brokerConfig().integer("log.scrub.interval.ms")
+    }))
   )
 )
 
@@ -343,6 +353,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
   )
   const Logs = Layer.mergeAll(
     Cleaning,
+    Scrubbing,
     Retention.layer({ checkIntervalMs: broker.integer("log.retention.check.interval.ms") })
   ).pipe(
     Layer.provideMerge(Settler.layer),
@@ -350,6 +361,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
       PartitionStores.layer({
         dataDir: directory,
         decompress,
+        hasPeers: config.peers !== undefined,
         warmBytes: ground.memoryBytes * WARM_SHARE,
         producerBytesMax: ground.memoryBytes * PRODUCERS_SHARE,
         ...(ground.placedBytesMin === undefined ? {} : { placedBytesMin: ground.placedBytesMin }),

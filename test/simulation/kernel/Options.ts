@@ -159,6 +159,8 @@ export interface Options {
   readonly removesNode: boolean
   /** That node has died for good before; otherwise it is drained while it lives. */
   readonly removesDead: boolean
+  /** Mean time between flipped bits and deleted segment files; 0: none. The server's own layers only. */
+  readonly damageEveryMs: number
   // how long
   readonly safetyMs: number
   readonly livenessMs: number
@@ -372,6 +374,7 @@ const drawFaults = (from: Sources) => {
     wipesMax: from.between("wipesMax", 0, 2),
     pollsStatus: from.chance("pollsStatus", 0.4),
     wipesInMove: from.chance("wipesInMove", 0.25),
+    damageEveryMs: from.some("damageEveryMs", 0.3, 50, 600),
     removesNode: from.chance("removesNode", 0.15),
     removesDead: from.chance("removesDead", 0.5)
   }

@@ -71,6 +71,8 @@ export class ServerCluster {
   readonly unexplained: Array<string> = []
   /** Errors that nodes logged though their disks refused nothing: fibers that died, handlers that failed, damage that was found. */
   readonly complaints: Array<string> = []
+  /** Faults that explain an error in a node's log. */
+  readonly excuses: Array<(node: number, sentence: string) => boolean> = []
   /** The node that an operator is removing: it may end by itself. */
   leaving: number | undefined
   readonly #disks: ReadonlyArray<MachineDisk>
@@ -100,6 +102,7 @@ export class ServerCluster {
           clockRate: 1 + uniform(this.#random, -clockDrift, clockDrift),
           onEnd: (reason) => this.#ended(node, reason),
           onError: (sentence) => {
+            if (this.excuses.some((excuses) => excuses(node, sentence))) return
             if (this.disk(node).refused === 0) this.complaints.push(`node ${node} logs an error: ${sentence}`)
           }
         })

@@ -60,7 +60,7 @@ describe("seeds", () => {
   it("one passes in which a node loses its disk", () => {
     const faults = ["faultEveryMs=1000", "crashWeight=0", "crashAllWeight=0", "wipeWeight=5", "wipesMax=1"]
     const sets = ["voters=3", "replicationFactor=3", "reassignEveryMs=0", "removesNode=false", "bias=none", ...faults]
-    expect(pass({ seed: 1, sets }).coverage).toMatchObject({ "fault.wipe": 1 })
+    expect(pass({ seed: 1, sets: ["damageEveryMs=0", ...sets] }).coverage).toMatchObject({ "fault.wipe": 1 })
   })
   it("one passes in which a disk is lost while a node is drained", () => {
     const sets = [...FOUR_CALM, "removesNode=true", "removesDead=false", "wipesInMove=true"]
@@ -71,5 +71,5 @@ describe("seeds", () => {
     const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, "removesNode=true", "removesDead=true"] })
     expect(coverage).toMatchObject({ "operator.a node is given up": 1, "operator.a node is taken in again": 1 })
   })
-  it.each(kept)("$seed passes: $why", (job) => void pass(job))
+  it.each(kept)("$seed passes: $why", ({ seed, sets }) => void pass({ seed, sets: ["damageEveryMs=0", ...sets] }))
 })

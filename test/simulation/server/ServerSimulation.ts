@@ -22,7 +22,8 @@ import { type RunningWorkload, startWorkload } from "./clients/Workload.ts"
 import { OffsetHistory } from "./OffsetHistory.ts"
 import { RecordHistory } from "./RecordHistory.ts"
 import { compareLogs, compareProducers, logOf, placesAt, restless } from "./ServerAtRest.ts"
-import { ServerCluster } from "./ServerCluster.ts"
+import { brokerOf, ServerCluster } from "./ServerCluster.ts"
+import { ServerDamage, scrubSettings } from "./ServerDamage.ts"
 import { ServerFaults } from "./ServerFaults.ts"
 import type { Left } from "./ServerNode.ts"
 import { ServerRoles } from "./ServerRoles.ts"
@@ -72,6 +73,7 @@ class Run {
   readonly #serverFaults: ServerFaults
   readonly #roles: ServerRoles
   readonly #wiping: ServerWiping
+  readonly #damage: ServerDamage
   readonly #removal: Removal
   readonly #status: StatusWatch
   readonly #workload: RunningWorkload
@@ -79,7 +81,9 @@ class Run {
 
   constructor(kernel: Kernel) {
     this.#kernel = kernel
-    const cluster = new ServerCluster(kernel, kernel.options.voters + kernel.options.observers)
+    const count = kernel.options.voters + kernel.options.observers
+    const broker = new Map([...brokerOf(kernel.options, count), ...scrubSettings(kernel.options)])
+    const cluster = new ServerCluster(kernel, count, broker)
     this.#cluster = cluster
     const safety = new ElectionSafety()
     kernel.addObserver((observation) => safety.observe(observation))
@@ -99,6 +103,7 @@ class Run {
     })
     this.#serverFaults = new ServerFaults(cluster, this.#faults)
     this.#wiping = new ServerWiping(cluster, this.#faults, this.#roles)
+    this.#damage = new ServerDamage(cluster, this.#faults)
     this.#clients = new ClientWorld(cluster, new RecordHistory(), new OffsetHistory(), new BankHistory())
     const broken = (cause: unknown): void => {
       this.#broken = Cause.squash(cause as Cause.Cause<unknown>)
@@ -118,6 +123,7 @@ class Run {
       this.#run(this.#kernel.nowMs() + REST_CHECK_MS)
     }
     this.#wiping.start()
+    this.#damage.start()
     if (this.#workload.topicsMade()) this.#removal.start()
     this.#run(this.#kernel.nowMs() + this.#kernel.options.safetyMs)
     const endMs = this.#kernel.nowMs() + REMOVAL_MS
@@ -133,7 +139,7 @@ class Run {
     const deadline = this.#kernel.nowMs() + livenessMs + (this.#cluster.wiped ? TWIN_MS : 0)
     this.#until(deadline, () => (this.#workload.topicsMade() ? undefined : "the topics cannot be made"))
     this.#workload.stop()
-    this.#until(deadline, () => this.#removal.awaited)
+    this.#until(deadline, () => this.#removal.awaited ?? this.#damage.lacking())
     this.#status.stopOneNode((missing) => this.#until(deadline, missing))
     this.#until(deadline, () => restless(this.#cluster.nodes) ?? this.#removal.lacking())
     this.#finish("all records", readAll(this.#clients))

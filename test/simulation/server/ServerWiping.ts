@@ -13,6 +13,7 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
 import { exponential, uniform } from "../kernel/Draw.ts"
 import type { Faults } from "../kernel/Faults.ts"
+import type { Options } from "../kernel/Options.ts"
 import type { ServerCluster } from "./ServerCluster.ts"
 import type { ServerNode } from "./ServerNode.ts"
 import type { ServerRoles } from "./ServerRoles.ts"
@@ -36,8 +37,15 @@ export const controllerOf = ({ nodes }: ServerCluster): ServerNode | undefined =
 const votersAt = ({ services }: ServerNode): number =>
   Context.get(services!, MetadataLog).quorum().configuration.voters.length
 
+/** Files are damaged only in runs that lose no disk: together these faults can take the last copy of a record. */
+export const drawsDamage = (options: Options): boolean =>
+  options.damageEveryMs > 0 &&
+  options.replicationFactor >= SPARING &&
+  !(options.wipesInMove || options.removesNode || options.uncleanElections)
+
 /** The fewest replicas that an operator may ask for now. */
 export const fewestReplicas = ({ kernel: { options }, nodes }: ServerCluster): number => {
+  if (drawsDamage(options)) return SPARING
   const loses = options.wipesInMove || (options.removesNode && options.removesDead)
   if (!loses || options.replicationFactor < SPARING) return 1
   // A node serves when its registration is committed.
@@ -78,7 +86,7 @@ export class ServerWiping {
 
   #allSpareOne(isExcused: (topic: string) => boolean): boolean {
     const { nodes, serves, wiped } = this.#cluster
-    if (wiped || !serves) return false
+    if (wiped || !serves || drawsDamage(this.#cluster.kernel.options)) return false
     const spares = (partition: PartitionImage) =>
       canSpareOne(countedReplicas(partition).length) &&
       (partition.target.length === 0 || canSpareOne(partition.target.length))

@@ -71,6 +71,7 @@ const PLAIN: ReadonlyArray<string> = [
   "holdCut=false",
   "staleDelivery=false",
   "uncleanElections=false",
+  "damageEveryMs=0",
   "wipesInMove=false",
   "removesNode=false"
 ]

@@ -47,6 +47,17 @@ export const LOG_CONFIGS: ReadonlyArray<ConfigDefinition> = [
   define("log.flush.scheduler.interval.ms", "long", LONG_MAX, KEPT),
   define("log.flush.offset.checkpoint.interval.ms", "int", 60_000, KEPT, { min: 0 }),
   define("log.cleaner.enable", "boolean", true, "Whether compaction runs on this node."),
+  define(
+    "log.scrub.bytes.per.second",
+    "long",
+    8 * 1024 * 1024,
+    "Rate at which a node reads its segment files to verify their checksums; 0 turns the scrub off.",
+    { min: 0, ...CLUSTER_WIDE }
+  ),
+  define("log.scrub.interval.ms", "long", 21_600_000, "Pause between two passes of the scrub.", {
+    min: 1,
+    ...CLUSTER_WIDE
+  }),
   define("log.cleaner.threads", "int", 1, KEPT, { min: 0, ...CLUSTER_WIDE }),
   define("log.cleaner.backoff.ms", "long", 15_000, "Pause of compaction when there is nothing to do.", {
     min: 0,

@@ -7,6 +7,7 @@
  * get their leaderships back at an interval, with a timer only while some are elsewhere.
  */
 import { countedReplicas } from "../metadata/Replicas.ts"
+import { failureOf } from "./Failures.ts"
 import type { HandOver, Tracked } from "./PartitionTable.ts"
 import { Revisit } from "./Revisit.ts"
 import type { Work } from "./Work.ts"
@@ -67,6 +68,7 @@ export class Balance {
   }
 
   #urgentTarget(tracked: Tracked): number | undefined {
+    if (failureOf(this.#work, tracked, tracked.image.leader) !== undefined) return this.#candidates(tracked)[0]
     if (tracked.wantsPreferred) {
       const preferred = this.#preferredTarget(tracked)
       if (preferred !== undefined) return preferred
@@ -83,6 +85,7 @@ export class Balance {
     const { image } = tracked
     return countedReplicas(image)
       .filter((replica) => replica.node !== image.leader && image.isr.includes(replica.node))
+      .filter((replica) => failureOf(this.#work, tracked, replica.node) === undefined)
       .filter((replica) => this.#work.isLive(replica) && !this.#port.isDraining(replica.node))
       .map((replica) => replica.node)
   }

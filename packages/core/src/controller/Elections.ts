@@ -11,6 +11,7 @@
  * | 18 only the disk that was counted is asked, heard or elected | `#live`, `#accept`, `#promised` |
  * | 19 a leader is elected anew after its registration | `leaderIsLost` |
  * | 21 unclean: allowed and waited for, or asked for; said in the command | `#decideUnclean`, `wantUnclean` |
+ * | a failed replica leads only if no healthy one can; a stopped one counts as a lost disk | `#isForced`, `#promised`, `#isOut` |
  * | 26 a majority of the counted replicas, never fewer | `Choice` |
  *
  * Partitions whose elections begin in one turn share a round: its deadlines are theirs, so hundreds of partitions cost two
@@ -23,6 +24,7 @@ import { countedReplicas, leaderReplica, majorityOf } from "../metadata/Replicas
 import type { ReplicaId } from "../replication/Frame.ts"
 import type { Point } from "../replication/Point.ts"
 import { choose, chooseAmongAll, chooseUnclean, type Promised } from "./Choice.ts"
+import { failureOf } from "./Failures.ts"
 import type { PromiseAnswer } from "./Messages.ts"
 import type { Tracked } from "./PartitionTable.ts"
 import { Revisit } from "./Revisit.ts"
@@ -116,7 +118,7 @@ export class Elections {
       this.#queued.add(tracked)
       return
     }
-    const live = this.#live(countedReplicas(tracked.image))
+    const live = this.#live(tracked)
     if (this.#canBeAsked(tracked, live, lost)) this.#open(tracked, live)
     else if (lost && tracked.image.leader !== -1) this.#offline.add(this.#work.nowMs, tracked)
   }
@@ -127,7 +129,7 @@ export class Elections {
    */
   leaderIsLost(tracked: Tracked): boolean {
     const leader = leaderReplica(tracked.image)
-    return leader === null || !this.#work.isLive(leader) || this.#hasRestarted(tracked)
+    return leader === null || !this.#isLive(tracked, leader) || this.#hasRestarted(tracked)
   }
 
   #hasRestarted(tracked: Tracked): boolean {
@@ -147,10 +149,11 @@ export class Elections {
 
   /** Rule 15. Only where the others could do better, and with a growing pause, so that leadership is not passed round. */
   #isForced(tracked: Tracked): boolean {
-    if (!tracked.lacking && !tracked.offline) return false
+    const isHealthy = (node: number) => failureOf(this.#work, tracked, node) === undefined
+    if (!tracked.lacking && !tracked.offline && isHealthy(tracked.image.leader)) return false
     const { nowMs, options } = this.#work
     const counted = countedReplicas(tracked.image)
-    const others = this.#live(counted).filter((replica) => replica.node !== tracked.image.leader)
+    const others = this.#live(tracked).filter(({ node }) => node !== tracked.image.leader && isHealthy(node))
     if (others.length < majorityOf(counted.length)) return false
     const pauseMs = Math.min(options.quorumBackoffMs * 2 ** Math.min(tracked.forced, 16), options.quorumBackoffMsMax)
     if (nowMs - tracked.forcedAtMs > 2 * options.quorumBackoffMsMax) tracked.forced = 0
@@ -168,10 +171,11 @@ export class Elections {
    * each majority: of two replicas that is one, which has all that was committed and without which the other commits nothing. Not while
    * somebody may have committed by the set before (rule 17).
    */
-  #needed({ image, settledVersion }: Tracked): number {
+  #needed(tracked: Tracked): number {
+    const { image, settledVersion } = tracked
     const counted = countedReplicas(image)
     const majority = majorityOf(counted.length)
-    const remaining = counted.filter((replica) => !this.#isGivenUp(replica)).length
+    const remaining = counted.filter((replica) => !this.#isOut(tracked, replica)).length
     if (remaining >= majority || settledVersion !== image.configVersion) return majority
     return Math.max(remaining, counted.length - majority + 1)
   }
@@ -184,7 +188,7 @@ export class Elections {
 
   /** For one election. False: there is nobody to elect. */
   wantUnclean(tracked: Tracked): boolean {
-    if (this.#live(countedReplicas(tracked.image)).length === 0) return false
+    if (this.#live(tracked).length === 0) return false
     tracked.wantsUncleanUntilMs = this.#work.nowMs + UNCLEAN_REQUEST_MS
     this.#work.urgent.add(tracked)
     return true
@@ -200,8 +204,17 @@ export class Elections {
   }
 
   /** Counted replicas that can be asked: a node that is up, with the disk that was counted. */
-  #live(counted: ReadonlyArray<ReplicaId>): ReadonlyArray<ReplicaId> {
-    return counted.filter((replica) => this.#work.isLive(replica))
+  #live(tracked: Tracked): ReadonlyArray<ReplicaId> {
+    return countedReplicas(tracked.image).filter((replica) => this.#isLive(tracked, replica))
+  }
+
+  #isLive(tracked: Tracked, replica: ReplicaId): boolean {
+    return this.#work.isLive(replica) && failureOf(this.#work, tracked, replica.node) !== "stopped"
+  }
+
+  /** The replica will never answer again. */
+  #isOut(tracked: Tracked, replica: ReplicaId): boolean {
+    return this.#isGivenUp(replica) || failureOf(this.#work, tracked, replica.node) === "stopped"
   }
 
   #open(tracked: Tracked, live: ReadonlyArray<ReplicaId>): void {
@@ -296,7 +309,7 @@ export class Elections {
 
   #goOn(tracked: Tracked, election: Election, round: Round): void {
     const counted = countedReplicas(tracked.image)
-    const live = this.#live(counted)
+    const live = this.#live(tracked)
     this.#ask(
       tracked,
       election,
@@ -306,7 +319,7 @@ export class Elections {
     const needed = this.#needed(tracked)
     const isWhole = needed === majorityOf(counted.length)
     // Who answered before he was given up may be ahead of all that are left, by what was never committed.
-    const heard = isWhole ? counted : counted.filter((replica) => !this.#isGivenUp(replica))
+    const heard = isWhole ? counted : counted.filter((replica) => !this.#isOut(tracked, replica))
     const promised = this.#promised(tracked, election, heard)
     if (promised.length < needed) {
       if (everybody) this.#decideUnclean(tracked, election, promised)
@@ -325,13 +338,15 @@ export class Elections {
     const found: Array<Promised> = []
     for (const replica of counted) {
       const position = election.positions.get(replica.node)
-      if (position === undefined) continue
       const { node } = replica
+      const failure = failureOf(this.#work, tracked, node)
+      // A replica that stopped after it answered may have told too low a position.
+      if (position === undefined || failure === "stopped") continue
       found.push({
         ...replica,
         position,
         electable: this.#work.isLive(replica) && !(tracked.offline && node === tracked.image.leader),
-        avoided: (tracked.lacking && node === tracked.image.leader) || this.#isDraining(node),
+        avoided: (tracked.lacking && node === tracked.image.leader) || this.#isDraining(node) || failure !== undefined,
         inSync: tracked.image.isr.includes(node)
       })
     }
@@ -446,7 +461,7 @@ export class Elections {
         this.#markOffline(tracked)
         continue
       }
-      const live = this.#live(counted)
+      const live = this.#live(tracked)
       if (!this.#canBeAsked(tracked, live, lost)) {
         // A node that comes back opens it again. Until then it costs nothing.
         this.#close(tracked)

@@ -6,15 +6,18 @@
  * may miss records while it is away, so only a new report from the leader brings it back.
  */
 import { countedReplicas, mayBeInSync } from "../metadata/Replicas.ts"
+import { failureOf } from "./Failures.ts"
 import type { Tracked } from "./PartitionTable.ts"
 import type { Work } from "./Work.ts"
 
 /** One command at a time for a partition, so that a later report is never overtaken by an earlier one. */
 export const reviewInSync = (work: Work, tracked: Tracked): void => {
+  const isSickFollower = (node: number) => node !== tracked.image.leader && failureOf(work, tracked, node) !== undefined
+  if (tracked.image.isr.some(isSickFollower)) tracked.inSync ??= tracked.image.isr
   if (tracked.inSync === undefined) return
   // As `replay` would: a set that it cut down would be proposed for ever.
   const may = countedReplicas(tracked.image).filter((replica) => mayBeInSync(work.image.brokers, replica))
-  const isr = tracked.inSync.filter((node) => may.some((replica) => replica.node === node))
+  const isr = tracked.inSync.filter((node) => !isSickFollower(node) && may.some((replica) => replica.node === node))
   tracked.inSync = isr
   if (tracked.reporting) return
   const { isr: committed } = tracked.image

@@ -32,8 +32,11 @@ export type Report =
   | { readonly _tag: "HandOver"; readonly target: number; readonly ready: boolean }
   /** Of the leader: it takes requests in this epoch (rule 24). */
   | { readonly _tag: "Serves" }
-  /** Of the leader: its replica has failed (rule 15). */
-  | { readonly _tag: "Offline"; readonly reason: string }
+  /**
+   * Of any replica: it has failed (`node/ReplicaFailure`), or the damage is gone. Without `replica`, and for a controller of the first
+   * release, it counts from the leader only, which is replaced (rule 15).
+   */
+  | { readonly _tag: "Offline"; readonly reason: string; readonly replica?: "damaged" | "stopped" | "repaired" }
 
 export interface NodeHeartbeat {
   readonly nodeId: number

@@ -10,6 +10,7 @@ import type { PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
 import { isSettled } from "../metadata/Move.ts"
 import type { ReplicaId } from "../replication/Frame.ts"
 import type { Election } from "./Elections.ts"
+import type { Failed } from "./Failures.ts"
 
 export interface HandOver {
   readonly target: number
@@ -37,6 +38,8 @@ export interface Tracked {
   serves: boolean
   lacking: boolean
   offline: boolean
+  /** By node: read it with `failureOf`. */
+  failed: Map<number, Failed> | undefined
 
   /** The greatest epoch that some replica may have promised. Beyond image.leaderEpoch: an election is open (rule 12). */
   promised: number
@@ -135,6 +138,7 @@ export class PartitionTable {
       tracked.wantsPreferred = false
       tracked.wantsUncleanUntilMs = undefined
     }
+    for (const node of tracked.failed?.keys() ?? []) if (!image.replicas.includes(node)) tracked.failed?.delete(node)
     tracked.image = image
     if (image.leader !== before.leader) {
       this.#ledBy.get(before.leader)?.delete(tracked)
@@ -179,6 +183,7 @@ const track = (topicId: string, image: PartitionImage): Tracked => ({
   serves: false,
   lacking: false,
   offline: false,
+  failed: undefined,
   promised: -1,
   election: undefined,
   leaderlessSinceMs: undefined,

@@ -16,6 +16,7 @@ import { nodesWithout } from "../metadata/KnownCommands.ts"
 import { NO_NODE, pendingOf } from "../metadata/Move.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { ReplicaId } from "../replication/Frame.ts"
+import { failureOf } from "./Failures.ts"
 import type { Intent, Tracked } from "./PartitionTable.ts"
 import { nextSetKeepsUp, nextStep, nodeToAnnounce, type Step } from "./ReassignmentPlan.ts"
 import { Revisit } from "./Revisit.ts"
@@ -52,7 +53,26 @@ export class Reassignment {
   }
 
   mustMoveLeader(tracked: Tracked): boolean {
-    return nextStep(tracked.image, this.#work.image.brokers, this.#isGivenUp)._tag === "MoveLeader"
+    return this.#step(tracked)._tag === "MoveLeader"
+  }
+
+  #step(tracked: Tracked): Step {
+    const work = this.#work
+    return nextStep(tracked.image, work.image.brokers, this.#isGivenUp, (node) => failureOf(work, tracked, node))
+  }
+
+  #isStopped(tracked: Tracked, node: number): boolean {
+    return failureOf(this.#work, tracked, node) === "stopped"
+  }
+
+  /** A learner that fails again and again must not be copied in a tight loop. */
+  #waitsForFailedLearner(tracked: Tracked): boolean {
+    const { nowMs, options } = this.#work
+    const isRecent = (node: number) =>
+      nowMs - (tracked.failed?.get(node)?.sinceMs ?? Number.NEGATIVE_INFINITY) < options.quorumBackoffMs
+    if (!tracked.image.adding.some(isRecent)) return false
+    this.#retry.add(nowMs, tracked)
+    return true
   }
 
   /** `healthy`: a leader is there and no election is open. */
@@ -61,7 +81,7 @@ export class Reassignment {
     if (tracked.changing || this.#retry.has(tracked)) return
     if (tracked.intent !== undefined && this.#follow(tracked, tracked.intent)) return
     if (!healthy) return
-    const step = nextStep(tracked.image, this.#work.image.brokers, this.#isGivenUp)
+    const step = this.#step(tracked)
     const op = this.#next(tracked, step)
     if (op !== undefined) this.#change(tracked, op)
   }
@@ -74,7 +94,9 @@ export class Reassignment {
     const { image } = tracked
     const node = nodeToAnnounce(image, step)
     const pending = pendingOf(image)
-    const keepsUp = node !== undefined && nextSetKeepsUp(image, node)
+    const helps = (one: number) =>
+      failureOf(this.#work, tracked, one) === "damaged" && this.#work.image.brokers.get(one)?.fenced === false
+    const keepsUp = node !== undefined && nextSetKeepsUp(image, node, helps)
     if (pending !== NO_NODE) return pending === node && keepsUp ? this.#propose(tracked, step) : { pending: NO_NODE }
     if (node === undefined) return this.#propose(tracked, step)
     if (!this.#isUpgraded()) return this.#duringUpgrade(tracked, step)
@@ -90,7 +112,8 @@ export class Reassignment {
   /** Without joint quorums only those steps are taken that delete no copy of a record. */
   #duringUpgrade(tracked: Tracked, step: Step): Partial<PartitionOp> | undefined {
     const dropped = countedReplicas(tracked.image).find(({ node }) => step._tag === "Remove" && step.node === node)
-    if (dropped === undefined || this.#isGivenUp(dropped)) return this.#propose(tracked, step)
+    if (dropped === undefined || this.#isGivenUp(dropped) || this.#isStopped(tracked, dropped.node))
+      return this.#propose(tracked, step)
     this.#awaitingUpgrade.add(tracked)
     return undefined
   }
@@ -155,7 +178,8 @@ export class Reassignment {
       case "Remove": {
         assert(step.node !== image.leader, "a leader is never removed while it leads (rule 17)")
         // The leader has all that was committed, and each election in the set that is left will ask it.
-        if (!tracked.confirmed && !(step._tag === "Abandon" && tracked.lacking)) return undefined
+        const lacksQuorum = tracked.lacking || (tracked.serves && this.#isStopped(tracked, step.node))
+        if (!tracked.confirmed && !(step._tag === "Abandon" && lacksQuorum)) return undefined
         return {
           replicas: image.replicas.filter((node) => node !== step.node),
           removing: image.removing.filter((node) => node !== step.node),
@@ -170,6 +194,7 @@ export class Reassignment {
         this.#learning.add(tracked)
         return { replicas: [...image.replicas, step.node], adding: [...image.adding, step.node] }
       case "DropLearners":
+        if (this.#waitsForFailedLearner(tracked)) return undefined
         return {
           replicas: image.replicas.filter((node) => !step.nodes.includes(node)),
           adding: image.adding.filter((node) => !step.nodes.includes(node))

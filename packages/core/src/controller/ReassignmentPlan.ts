@@ -4,11 +4,14 @@
  * A missing replica is added as a learner, counted when it has caught up, and then one that is no longer wanted is removed,
  * the leader last and never while it leads. A replica whose disk was lost is removed first and then added like any other
  * (rule 18). `target` of the image remembers where this leads, so a new controller goes on where the last one stopped.
+ *
+ * A failed replica goes the way of a lost disk. While a counted replica is damaged, no healthy one is removed.
  */
 import type { BrokerImage, PartitionImage } from "../metadata/MetadataImage.ts"
 import { originalOf } from "../metadata/Move.ts"
 import { countedReplicas, isLive, majorityOf } from "../metadata/Replicas.ts"
 import type { ReplicaId } from "../replication/Frame.ts"
+import type { FailureState } from "./Failures.ts"
 
 export type Step =
   | { readonly _tag: "None" }
@@ -26,19 +29,24 @@ export type Step =
 
 const NONE: Step = { _tag: "None" }
 
+export type FailureOf = (node: number) => FailureState | undefined
+
 /** `isGivenUp`: nobody waits for this disk any more. */
 export const nextStep = (
   partition: PartitionImage,
   brokers: ReadonlyMap<number, BrokerImage>,
-  isGivenUp: (replica: ReplicaId) => boolean = () => false
+  isGivenUp: (replica: ReplicaId) => boolean = () => false,
+  failureOf: FailureOf = () => undefined
 ): Step => {
   const counted = countedReplicas(partition)
-  const lost = lostReplica(partition, counted, brokers)
-  if (partition.target.length === 0 && lost === undefined) return NONE
+  const isStopped = ({ node }: ReplicaId) => node !== partition.leader && failureOf(node) === "stopped"
+  const lost = lostReplica(partition, counted, brokers) ?? counted.find(isStopped)
+  const damaged = counted.find(({ node }) => failureOf(node) !== undefined)
+  if (partition.target.length === 0 && lost === undefined && damaged === undefined) return NONE
   const wanted = partition.target.length > 0 ? partition.target : counted.map(({ node }) => node)
-  const keepsQuorum = (after: ReadonlyArray<ReplicaId>) => hasLiveMajority(after, brokers)
+  const keepsQuorum = (after: ReadonlyArray<ReplicaId>) => hasLiveMajority(after, brokers, isStopped)
   const without = (gone: ReplicaId) => counted.filter((replica) => replica !== gone)
-  const givenUp = counted.filter((one) => one.node !== partition.leader && isGivenUp(one))
+  const givenUp = counted.filter((one) => one.node !== partition.leader && (isGivenUp(one) || isStopped(one)))
   // Not for those who are merely away. This way it ends at a set in which those left are a bare majority: no election is without the leader.
   if (counted.length - givenUp.length < majorityOf(counted.length)) {
     return { _tag: "Abandon", node: givenUp[0]!.node, target: wanted }
@@ -46,7 +54,13 @@ export const nextStep = (
   if (lost !== undefined) {
     return keepsQuorum(without(lost)) ? { _tag: "Remove", node: lost.node, target: wanted } : NONE
   }
-  const strays = partition.adding.filter((node) => !wanted.includes(node))
+  // One at a time, and only from a healthy leader: the damaged replicas may hold the only copies of different records.
+  const mayReplace = failureOf(partition.leader) === undefined && counted.length >= wanted.length
+  if (damaged !== undefined && mayReplace && keepsQuorum(without(damaged))) {
+    return { _tag: "Remove", node: damaged.node, target: wanted }
+  }
+  if (partition.target.length === 0) return NONE
+  const strays = partition.adding.filter((node) => !wanted.includes(node) || failureOf(node) !== undefined)
   if (strays.length > 0) return { _tag: "DropLearners", nodes: strays }
   const learning = partition.adding[0]
   if (learning !== undefined) {
@@ -59,6 +73,7 @@ export const nextStep = (
   // Nodes that are registered can be added; the others are waited for.
   const addable = missing.find((node) => brokers.has(node))
   if (surplus.length > 0 && (counted.length > wanted.length || missing.length === 0)) {
+    if (damaged !== undefined) return NONE
     const others = surplus.filter(({ node }) => node !== partition.leader)
     const going = others.find((replica) => !isLive(brokers, replica)) ?? others[0]
     if (going === undefined) return { _tag: "MoveLeader" }
@@ -72,8 +87,11 @@ export const nextStep = (
  * Whether the set would have a quorum as things are. A step that leaves none is not taken: the partition could neither commit
  * nor confirm the next one, and a disk that is lost then could never be repaired.
  */
-const hasLiveMajority = (set: ReadonlyArray<ReplicaId>, brokers: ReadonlyMap<number, BrokerImage>): boolean =>
-  set.filter((replica) => isLive(brokers, replica)).length >= majorityOf(set.length)
+const hasLiveMajority = (
+  set: ReadonlyArray<ReplicaId>,
+  brokers: ReadonlyMap<number, BrokerImage>,
+  isStopped: (replica: ReplicaId) => boolean
+): boolean => set.filter((replica) => isLive(brokers, replica) && !isStopped(replica)).length >= majorityOf(set.length)
 
 /**
  * A counted replica whose node is back with another disk (rule 18). Not one whose node is away: it may come back with its
@@ -100,11 +118,21 @@ export const nodeToAnnounce = (partition: PartitionImage, step: Step): number | 
   return step._tag === "Count" ? step.learner.node : step._tag === "Remove" ? step.node : undefined
 }
 
-/** Whether a majority of the set after the change of `node` keeps up. If not, a joint quorum would block writes. */
-export const nextSetKeepsUp = (partition: PartitionImage, node: number): boolean => {
+/**
+ * Whether a majority of the set after the change of `node` keeps up. If not, a joint quorum would block writes. `helps`: a replica
+ * that acknowledges although it is not in the in-sync set.
+ */
+export const nextSetKeepsUp = (
+  partition: PartitionImage,
+  node: number,
+  helps: (node: number) => boolean = () => false
+): boolean => {
   const { adding, isr, leader, replicas } = partition
   const next = replicas.filter((one) => adding.includes(one) === (one === node))
-  return next.filter((one) => one === node || one === leader || isr.includes(one)).length >= majorityOf(next.length)
+  return (
+    next.filter((one) => one === node || one === leader || isr.includes(one) || helps(one)).length >=
+    majorityOf(next.length)
+  )
 }
 
 /**

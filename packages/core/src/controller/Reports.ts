@@ -8,6 +8,7 @@
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { Balance } from "./Balance.ts"
 import type { Elections } from "./Elections.ts"
+import { noteFailure } from "./Failures.ts"
 import type { NodeHeartbeat, PartitionReport } from "./Messages.ts"
 import type { Tracked } from "./PartitionTable.ts"
 import type { Work } from "./Work.ts"
@@ -73,6 +74,10 @@ export class Reports {
   #handle(nodeId: number, report: PartitionReport): void {
     const tracked = this.#work.partitions.get(report.topicId, report.partition)
     if (tracked === undefined) return
+    if (report.report._tag === "Offline" && report.report.replica !== undefined) {
+      if (noteFailure(this.#work, tracked, nodeId, report, report.report.replica)) this.#work.urgent.add(tracked)
+      return
+    }
     const { promised } = report.report._tag === "PromiseAhead" ? report.report : { promised: undefined }
     const isNews =
       promised === undefined

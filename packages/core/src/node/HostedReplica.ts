@@ -5,6 +5,7 @@ import type { PartitionImage } from "../metadata/MetadataImage.ts"
 import type { Batch } from "../replication/Frame.ts"
 import type { ReplicaWrite } from "../replication/Output.ts"
 import type { Replica, SendPlan } from "../replication/Replica.ts"
+import type { ReplicaFailure } from "./ReplicaFailure.ts"
 
 /** What was read for a frame. */
 export interface LogRead<D> {
@@ -44,6 +45,11 @@ export interface ReplicaShell<D> {
   readonly confirmed: (epoch: number, configVersion: number) => void
   /** A hand-over was given up: the leader takes appends again. */
   readonly goesOn?: () => void
+  /**
+   * The replica has failed; `defect` is what its code threw, if anything. May call `Hosting.fail`. Without this member an exception goes
+   * to the caller of `Hosting`.
+   */
+  readonly failed?: (failure: ReplicaFailure, defect?: unknown) => void
   /** From this metadata offset on the node no longer holds this replica: nothing of its log is read again. */
   readonly dropped: (at: number) => void
 }
@@ -63,6 +69,7 @@ export class HostedReplica<D, S extends ReplicaShell<D> = ReplicaShell<D>> {
   isTouched = false
   /** The node no longer holds it; what still comes for it is nobody's. */
   dropped = false
+  failure: ReplicaFailure | undefined
 
   constructor(replica: Replica<D>, shell: S) {
     this.replica = replica

@@ -9,6 +9,8 @@
  * again, and a removal that was undone later must not drop the log, nor an old creation bring back one that was dropped. A log
  * that began before its node was added goes: a snapshot has passed over its removal, and others may have forgotten tombstones that it lacks.
  *
+ * **Whatever a machine or its shell throws fails that replica only** (`fail`), whichever input caused it.
+ *
  * **Driving it** hand in inputs in their order (`applied`, `receive`, `durable`, …), then call `pump`: it handles what the
  * machines have said and sends what can be sent, in slices. One timer for `nextDeadline`, which calls `tick` and `pump`.
  */
@@ -28,8 +30,9 @@ import { EarlyFrames } from "./EarlyFrames.ts"
 import { Flights } from "./Flights.ts"
 import { HostedReplica, type ReplicaShell } from "./HostedReplica.ts"
 import type { NodeHost } from "./NodeHost.ts"
+import { brokenBy, isSpare, isWorse, mustStop, type ReplicaFailure } from "./ReplicaFailure.ts"
 import { ReplicaTimers } from "./ReplicaTimers.ts"
-import { hasReports, isAhead, reportsOf, Telling } from "./Reports.ts"
+import { hasReports, isUrgent, reportsOf, Telling } from "./Reports.ts"
 
 export type PromiseReply = (
   answer:
@@ -92,6 +95,8 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   readonly #early: EarlyFrames<D>
   readonly #timers: ReplicaTimers<D, S>
   readonly #telling = new Telling<HostedReplica<D, S>>(() => this.hosted.values())
+  /** A replica has failed or was repaired since the last `pump`. */
+  #healthChanged = false
   #image: MetadataImage
   fenced: ReadonlySet<number>
 
@@ -102,7 +107,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#ports = ports
     this.#image = image
     this.fenced = fencedIn(image)
-    this.#timers = new ReplicaTimers(options)
+    this.#timers = new ReplicaTimers(options, (hosted, defect) => this.#broke(hosted, defect))
     this.#early = new EarlyFrames(options.metadataWaitMs)
   }
 
@@ -225,9 +230,57 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   #assign(topic: TopicImage, partition: PartitionImage): void {
     const hosted = this.get(topic.topicId, partition.partition)
     if (hosted === undefined) return
-    this.touched(hosted)
     const minInSync = this.#ports.minInSync(topic)
-    hosted.replica.assign(this.#host.nowMs(), assignmentOf(this.#image, partition, this.#host, minInSync))
+    if (hosted.failure !== undefined) this.#followFailure(hosted, partition)
+    const assignment = assignmentOf(this.#image, partition, this.#host, minInSync)
+    this.#guarded(hosted, () => hosted.replica.assign(this.#host.nowMs(), assignment))
+  }
+
+  // --- failures
+
+  /** The one way for a replica to fail: see `ReplicaFailure`. The controller replaces it. `pump` afterwards. */
+  fail(hosted: HostedReplica<D, S>, failure: ReplicaFailure): void {
+    if (hosted.dropped || !isWorse(failure, hosted.failure)) return
+    hosted.failure = failure
+    hosted.reports.delete("Offline")
+    hosted.shell.failed?.(failure)
+    const placed = this.#image.topicById(hosted.replica.topicId)?.partitions[hosted.replica.partition]
+    if (placed !== undefined) this.#followFailure(hosted, placed)
+  }
+
+  /** The damage is gone. */
+  repaired(hosted: HostedReplica<D, S>): void {
+    hosted.failure = undefined
+    this.#healthChanged = true
+    this.#report(hosted, hosted.replica.epoch, { _tag: "Offline", reason: "repaired", replica: "repaired" })
+  }
+
+  /** Also for each assignment: the controller takes the report under the current config version only. */
+  #followFailure(hosted: HostedReplica<D, S>, partition: PartitionImage): void {
+    hosted.replica.setStopped(mustStop(hosted.failure, partition))
+    this.#healthChanged = true
+    this.#telling.news(hosted)
+  }
+
+  /** Gives the replica an input. */
+  #guarded(hosted: HostedReplica<D, S>, input: () => void): void {
+    this.touched(hosted)
+    try {
+      input()
+    } catch (defect) {
+      this.#broke(hosted, defect)
+    }
+  }
+
+  #broke(hosted: HostedReplica<D, S>, defect: unknown): void {
+    if (hosted.shell.failed === undefined) throw defect
+    hosted.shell.failed(brokenBy(defect), defect)
+    this.fail(hosted, brokenBy(defect))
+  }
+
+  /** A damaged replica acknowledges only while the partition cannot commit without it. */
+  #isMuted({ failure, placed }: HostedReplica<D, S>): boolean {
+    return failure !== undefined && placed !== undefined && isSpare(placed, this.#self.node)
   }
 
   // --- outputs of the machines
@@ -238,7 +291,8 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     hosted.shell.write(sequence, write)
   }
 
-  send(_replica: Replica<D>, message: ReplicaMessage<D>, sent?: () => void): void {
+  send(replica: Replica<D>, message: ReplicaMessage<D>, sent?: () => void): void {
+    if (message._tag === "Acknowledgement" && this.#isMuted(this.#byMachine.get(replica)!)) return
     this.#host.cover(`replica ${message._tag}`)
     this.#ports.send(message, sent)
   }
@@ -249,7 +303,8 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   /** Handles the events and sends what may be sent now. True when there was something. */
   pump(): boolean {
-    let any = this.#events.length > 0
+    let any = this.#events.length > 0 || this.#healthChanged
+    this.#healthChanged = false
     if (this.#questions.size > 0) this.#questions.clear()
     this.handleEvents()
     while (this.#sendAll()) {
@@ -267,7 +322,12 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
       this.#events = []
       for (const [replica, event, epoch] of events) {
         const hosted = this.#byMachine.get(replica)
-        if (hosted !== undefined) this.#handle(hosted, event, epoch)
+        if (hosted === undefined) continue
+        try {
+          this.#handle(hosted, event, epoch)
+        } catch (defect) {
+          this.#broke(hosted, defect)
+        }
       }
     }
   }
@@ -334,7 +394,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
       any = true
       for (const hosted of replicas) {
         if (this.#wasAskedEnough(peer)) this.sendable(hosted, peer)
-        else this.#sendTo(nowMs, hosted, peer)
+        else this.#guarded(hosted, () => this.#sendTo(nowMs, hosted, peer))
       }
     }
     return any
@@ -346,7 +406,6 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   #sendTo(nowMs: number, hosted: HostedReplica<D, S>, peer: number): void {
     const { replica, shell } = hosted
-    this.touched(hosted)
     for (;;) {
       const plan = replica.planSend(nowMs, peer, shell.tailOffset())
       if (plan === undefined) return
@@ -367,26 +426,26 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   receive(message: ReplicaMessage<D>): void {
     this.#unasked.delete(message.from.node)
     const hosted = this.get(message.topicId, message.partition)
-    if (hosted !== undefined) {
-      this.touched(hosted)
-      return hosted.replica.receive(this.#host.nowMs(), message)
-    }
+    if (hosted !== undefined) return this.#guarded(hosted, () => hosted.replica.receive(this.#host.nowMs(), message))
     this.#host.cover("message for a replica that is not here")
     this.#early.keep(this.#host.nowMs(), partitionKey(message.topicId, message.partition), message)
   }
 
   /** All writes of the replica up to `sequence` survive a crash. One that has been dropped meanwhile hears nothing of it. */
   durable(hosted: HostedReplica<D, S>, sequence: number): void {
-    if (hosted.dropped) return
-    this.touched(hosted)
-    hosted.replica.durable(this.#host.nowMs(), sequence)
+    if (!hosted.dropped) this.#guarded(hosted, () => hosted.replica.durable(this.#host.nowMs(), sequence))
   }
 
-  /** False: not hosted here. */
+  /** False: not hosted here, or stopped, in which case its position proves nothing. */
   promise(topicId: string, partition: number, epoch: number, reply: PromiseReply): boolean {
     const hosted = this.get(topicId, partition)
-    if (hosted === undefined) return false
-    this.touched(hosted)
+    if (hosted === undefined || hosted.replica.stopped) return false
+    this.#guarded(hosted, () => this.#promise(hosted, epoch, reply))
+    return true
+  }
+
+  #promise(hosted: HostedReplica<D, S>, epoch: number, reply: PromiseReply): void {
+    const { topicId, partition } = hosted.replica
     const outcome = hosted.replica.promise(this.#host.nowMs(), epoch)
     if (outcome._tag === "Refused") {
       this.#host.cover("promise refused")
@@ -397,7 +456,6 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
       waiting.push({ epoch, reply })
       this.#promises.set(key, waiting)
     }
-    return true
   }
 
   #answerPromises(hosted: HostedReplica<D, S>, epoch: number, position: Point): void {
@@ -406,14 +464,14 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const later = waiting.filter((promise) => promise.epoch > epoch)
     if (later.length > 0) this.#promises.set(key, later)
     else this.#promises.delete(key)
+    if (hosted.replica.stopped) return
     for (const promise of waiting) if (promise.epoch === epoch) promise.reply({ _tag: "Position", position })
   }
 
   handOver(topicId: string, partition: number, epoch: number, target: number): void {
     const hosted = this.get(topicId, partition)
     if (hosted?.replica.epoch !== epoch) return
-    this.touched(hosted)
-    hosted.replica.handOver(this.#host.nowMs(), target)
+    this.#guarded(hosted, () => hosted.replica.handOver(this.#host.nowMs(), target))
   }
 
   /** What was sent to the node may be lost: every leader asks it anew where it is. */
@@ -422,9 +480,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#unasked.add(node)
     const nowMs = this.#host.nowMs()
     for (const hosted of this.hosted.values()) {
-      if (hosted.replica.role !== "leader") continue
-      this.touched(hosted)
-      hosted.replica.disconnected(nowMs, node)
+      if (hosted.replica.role === "leader") this.#guarded(hosted, () => hosted.replica.disconnected(nowMs, node))
     }
   }
 
@@ -465,7 +521,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   /** The controller knows nothing: it is another one, or what it was told may be lost. */
   reportAll(): void {
-    this.#telling.everything(hasReports, isAhead)
+    this.#telling.everything(hasReports, isUrgent)
   }
 
   /** Who did not answer is asked ever more seldom, and is missing from every quorum until he is: not so a node that is back. */

@@ -16,7 +16,10 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
   /** Had an input since their deadline was looked at. */
   readonly #touched: Array<HostedReplica<D, S>> = []
 
-  constructor(options: ReplicaOptions) {
+  readonly #broke: (hosted: HostedReplica<D, S>, defect: unknown) => void
+
+  constructor(options: ReplicaOptions, broke: (hosted: HostedReplica<D, S>, defect: unknown) => void) {
+    this.#broke = broke
     const { lagTimeMaxMs, metadataWaitMs, handOverMs, retryMs, highWatermarkDelayMs } = options
     this.#soonestMs = Math.min(lagTimeMaxMs, metadataWaitMs, handOverMs, retryMs, highWatermarkDelayMs)
   }
@@ -31,7 +34,11 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
     this.#follow(nowMs)
     for (let due = this.#deadlines.popExpired(nowMs); due !== undefined; due = this.#deadlines.popExpired(nowMs)) {
       due.deadline = undefined
-      due.replica.tick(nowMs)
+      try {
+        due.replica.tick(nowMs)
+      } catch (defect) {
+        this.#broke(due, defect)
+      }
       this.touched(due)
     }
   }

@@ -13,18 +13,21 @@ const sameMembers = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): boolea
   a.length === b.length && a.every((node) => b.includes(node))
 
 /** It has promised beyond its epoch: its partition may stand still until a controller knows of that (rule 12). */
-export const isAhead = <D>({ replica }: HostedReplica<D>): boolean => replica.ahead > replica.epoch
+const isAhead = <D>({ replica }: HostedReplica<D>): boolean => replica.ahead > replica.epoch
+
+/** A new controller must hear of it at once. */
+export const isUrgent = <D>(hosted: HostedReplica<D>): boolean => isAhead(hosted) || hosted.failure !== undefined
 
 /** False for a follower at rest: `reportsOf` has nothing of it. */
 export const hasReports = <D>(hosted: HostedReplica<D>): boolean =>
-  hosted.reports.size > 0 || hosted.replica.role === "leader" || isAhead(hosted)
+  hosted.reports.size > 0 || hosted.failure !== undefined || hosted.replica.role === "leader" || isAhead(hosted)
 
 export const reportsOf = <D>(
   hosted: Iterable<HostedReplica<D>>,
   metadata: MetadataImage
 ): ReadonlyArray<PartitionReport> => {
   const reports: Array<PartitionReport> = []
-  for (const { replica, reports: held } of hosted) {
+  for (const { replica, reports: held, failure } of hosted) {
     // "Confirmed" says that it serves, too.
     for (const one of held.values()) if (one.report._tag !== "Serves" || !replica.confirmed) reports.push(one)
     const { topicId, partition, ahead: promised, epoch } = replica
@@ -32,6 +35,9 @@ export const reportsOf = <D>(
     if (image === undefined) continue
     const tell = (report: Report) =>
       reports.push({ topicId, partition, epoch: image.leaderEpoch, configVersion: image.configVersion, report })
+    if (failure !== undefined) {
+      tell({ _tag: "Offline", reason: failure.kind, replica: replica.stopped ? "stopped" : "damaged" })
+    }
     if (promised > image.leaderEpoch) tell({ _tag: "PromiseAhead", promised })
     if (replica.role !== "leader" || epoch !== image.leaderEpoch) continue
     // Also of a node that is back and never fell behind. While it is fenced the controller would take no word for it.

@@ -68,7 +68,11 @@ const Report = Union([
   Struct({ _tag: Schema.tag("Quorum"), lacking: Flag }),
   Struct({ _tag: Schema.tag("HandOver"), target: Int, ready: Flag }),
   Struct({ _tag: Schema.tag("Serves") }),
-  Struct({ _tag: Schema.tag("Offline"), reason: Text })
+  Struct({
+    _tag: Schema.tag("Offline"),
+    reason: Text,
+    replica: Schema.optionalKey(Schema.Literals(["damaged", "stopped", "repaired"]))
+  })
 ])
 
 const ReportOfPartition = Struct({ topicId: Text, partition: Int, epoch: Int, configVersion: Int, report: Report })

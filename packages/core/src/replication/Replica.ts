@@ -87,6 +87,7 @@ export class Replica<D> {
   #parked: Parked<D> | undefined
   /** The promise for which this leader was refused in the epoch of the assignment. */
   #refusedBy = -1
+  #stopped = false
 
   constructor(
     self: ReplicaId,
@@ -232,6 +233,18 @@ export class Replica<D> {
     return this.#log.writes.pendingCount + (this.#leader?.inflightCount ?? 0) + (this.#parked === undefined ? 0 : 1)
   }
 
+  get stopped(): boolean {
+    return this.#stopped
+  }
+
+  /** A stopped replica has no role and takes no frame. One that is no longer stopped takes a role with its next assignment. */
+  setStopped(stopped: boolean): void {
+    this.#stopped = stopped
+    if (!stopped) return
+    this.#parked = undefined
+    this.#leave()
+  }
+
   /** The image changed for this partition. What is older than the assignment held is no news. */
   assign(nowMs: number, assignment: Assignment): void {
     const held = this.#assignment
@@ -287,7 +300,7 @@ export class Replica<D> {
     if (!sameReplica(message.to, this.self)) return
     switch (message._tag) {
       case "Frame":
-        return this.#frame(nowMs, message)
+        return this.#stopped ? undefined : this.#frame(nowMs, message)
       case "Acknowledgement":
         return this.#leader?.acknowledge(nowMs, message)
       case "Mismatch":
@@ -399,6 +412,7 @@ export class Replica<D> {
 
   #roleIn(assignment: Assignment): "leader" | "follower" | "none" {
     const { leader, counted, learners, epoch } = assignment
+    if (this.#stopped) return "none"
     // Rule 9: named in an epoch below the own promise, it never starts.
     if (leader === null || epoch < this.#log.promised) return "none"
     // Rule 18: another directory under this node's id is another replica.

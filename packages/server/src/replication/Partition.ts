@@ -20,11 +20,12 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ReturningBatches } from "@chronik-effect/core/log/ReturningBatches.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { brokenBy } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { lastOffsetDelta, maxTimestamp, NO_PRODUCER_ID, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Replica } from "@chronik-effect/core/replication/Replica.ts"
 import { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
-import { type Cause, Deferred, Effect, Exit, Queue, type Scope } from "effect"
+import { Cause, Deferred, Effect, Exit, Queue, type Scope } from "effect"
 import { makeMailbox } from "../actor/Mailbox.ts"
 import { supervise } from "../actor/Supervisor.ts"
 import type { PartitionStore, Read } from "../storage/log/PartitionStore.ts"
@@ -78,8 +79,6 @@ export interface PartitionParts {
   /** Wall clock in milliseconds, for producer state. */
   readonly nowMillis: () => number
 }
-
-const DEFECTS_A_MINUTE_MAX = 5
 
 export class Partition {
   readonly topic: string
@@ -223,9 +222,17 @@ export class Partition {
       if (!this.#appendNow(message, this.#nowMicros())) this.#offer(message)
     } catch (defect) {
       refuse(message, ErrorCode.UNKNOWN_SERVER_ERROR)
-      // The supervisor counts it like one of the fiber's own: after too many the partition goes offline.
-      this.#offer({ _tag: "Control", run: Effect.die(defect) })
+      this.broke(defect)
     }
+  }
+
+  /** Code of this partition threw, so its state cannot be trusted: the replica fails. */
+  broke(defect: unknown): void {
+    const stack = defect instanceof Error ? defect.stack : undefined
+    if (stack !== undefined) this.store.context.report(`Internal error in ${this.topic}-${this.partition}: ${stack}`)
+    this.store.fail(brokenBy(defect))
+    // With peers clients are sent to the next leader instead.
+    if (this.#charge === undefined) this.close(ErrorCode.KAFKA_STORAGE_ERROR)
   }
 
   /**
@@ -262,7 +269,11 @@ export class Partition {
 
   /** Everything below `endOffset` is durable here, and with a replica set of one that is the quorum. */
   durable(endOffset: number): void {
-    if (this.watermarks.committed(endOffset)) this.committed(this.watermarks.highWatermark)
+    try {
+      if (this.watermarks.committed(endOffset)) this.committed(this.watermarks.highWatermark)
+    } catch (defect) {
+      this.broke(defect)
+    }
   }
 
   // --- with a machine
@@ -285,7 +296,11 @@ export class Partition {
 
   /** This node's own disk has more of the log. */
   durableHere(): void {
-    if (this.#local.size > 0) this.#local.completeBelow(this.#charge!.replica.durablePosition.offset)
+    try {
+      if (this.#local.size > 0) this.#local.completeBelow(this.#charge!.replica.durablePosition.offset)
+    } catch (defect) {
+      this.broke(defect)
+    }
   }
 
   leadsIn(epoch: number): void {
@@ -424,16 +439,14 @@ export class Partition {
   #start(): void {
     const mailbox = makeMailbox<Append | Control>()
     this.#mailbox = mailbox
-    const name = `partition ${this.topic}-${this.partition}`
     const fiber = supervise(
       {
-        name,
+        name: `partition ${this.topic}-${this.partition}`,
         part: "partitions",
         waits: { queue: "appends", deferred: "room in the log" },
         mailbox: () => this.#queued,
-        restart: { max: DEFECTS_A_MINUTE_MAX },
-        onDown: () => this.#refuseTaken(ErrorCode.UNKNOWN_SERVER_ERROR),
-        onGiveUp: (cause) => this.#giveUp(name, cause)
+        restart: "never",
+        onDown: (cause) => this.#died(cause)
       },
       this.#loop(mailbox)
     )
@@ -464,13 +477,13 @@ export class Partition {
     }
   )
 
-  #giveUp(name: string, _cause: Cause.Cause<unknown>): Effect.Effect<void> {
-    return Effect.andThen(
-      Effect.logError(
-        `The ${name} failed more than ${DEFECTS_A_MINUTE_MAX} times within a minute and is offline until the broker is restarted; all other partitions go on.`
-      ),
-      Effect.sync(() => this.close(ErrorCode.KAFKA_STORAGE_ERROR))
-    )
+  /** Only the append that threw gets an error that clients do not retry. A failed WAL is no fault of this replica. */
+  #died(cause: Cause.Cause<unknown>): void {
+    const message = this.#batch[this.#taken++]
+    if (message?._tag === "Append") refuse(message, ErrorCode.UNKNOWN_SERVER_ERROR)
+    if (message !== undefined) this.#queued--
+    if (Cause.hasDies(cause)) this.broke(Cause.squash(cause))
+    this.close(ErrorCode.KAFKA_STORAGE_ERROR)
   }
 
   #refuseTaken(errorCode: ErrorCode): void {

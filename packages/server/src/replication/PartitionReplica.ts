@@ -8,6 +8,7 @@ import { unreachable } from "@chronik-effect/core/base/Assert.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import type { LogRead, ReplicaShell } from "@chronik-effect/core/node/HostedReplica.ts"
+import { brokenBy, type ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import { ownedBatches } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import {
   baseOffset as baseOffsetOf,
@@ -67,6 +68,10 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   readonly #parts: ReplicaParts
   /** By peer. */
   readonly #warm = new Map<number, WarmRead>()
+  /** By peer: where the last read from the store began. */
+  readonly #readFrom = new Map<number, number>()
+  /** A write threw: later ones must not reach the log without it. */
+  #isBroken = false
 
   constructor(partition: Partition, parts: ReplicaParts) {
     this.partition = partition
@@ -81,7 +86,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     if (write._tag !== "Batches" && write._tag !== "Bulk") return this.#put(sequence, write)
     const { batches } = write
     let taken = 0
-    if (write._tag === "Batches" && !writes.isWaiting) {
+    if (write._tag === "Batches" && !writes.isWaiting && !this.#isBroken) {
       taken = this.#appendNext(write, sequence)
       if (taken > 0 && batches[taken - 1]!.endOffset === write.endOffset) return
     }
@@ -93,9 +98,16 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   #put(sequence: number, write: ReplicaWrite<Uint8Array>): void {
     const store = this.#store
     const attempt = this.#attempt(sequence, write)
-    this.#parts.writes.put(() =>
-      store.deleted ? write._tag !== "Promise" || store.notePromise(write.epoch) : attempt()
-    )
+    this.#parts.writes.put(() => {
+      if (store.deleted || this.#isBroken) return write._tag !== "Promise" || store.notePromise(write.epoch)
+      try {
+        return attempt()
+      } catch (defect) {
+        this.#isBroken = true
+        this.failed(brokenBy(defect), defect)
+        return true
+      }
+    })
   }
 
   /** What nearly every write is: batches that continue the log as it stands. Answers how many did so, and found room. */
@@ -237,7 +249,10 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     if (isHistory && (throttle?.holdsBack(this, node) || !history.mayRead(this, node))) return undefined
     const newest = isHistory ? undefined : this.#newest(from, limit)
     if (newest !== undefined) return newest
-    const read = this.#readNow(from, limit, Math.min(plan.maxBytes, PIECE_BYTES))
+    // A follower rejects a damaged batch, so the leader checks what it has to send a second time.
+    const isRepeated = from <= (this.#readFrom.get(node) ?? -1)
+    this.#readFrom.set(node, from)
+    const read = this.#readNow(from, limit, Math.min(plan.maxBytes, PIECE_BYTES), isHistory || isRepeated)
     if (isHistory) history.wasRead(this, node, read.bytes)
     if (read.cold !== undefined) {
       const asked = { from, read: undefined }
@@ -257,13 +272,13 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   }
 
   /** What the disk refuses or has damaged is left to `#fetch`, which says so and tries again: the caller is the turn of all replicas. */
-  #readNow(offset: number, endOffset: number, maxBytes: number): Read {
+  #readNow(offset: number, endOffset: number, maxBytes: number, verifiesAll: boolean): Read {
     try {
-      return this.#store.read(offset, endOffset, maxBytes, true)
+      return this.#store.read(offset, endOffset, maxBytes, true, verifiesAll)
     } catch (error) {
       if (!(error instanceof StorageError)) throw error
       const read = new Read(offset)
-      read.cold = { offset, endOffset, maxBytes, minOneBatch: true }
+      read.cold = { offset, endOffset, maxBytes, minOneBatch: true, verifiesAll }
       return read
     }
   }
@@ -325,6 +340,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   #forgetReads(): void {
     for (const { read } of this.#warm.values()) if (read !== undefined) release(read)
     this.#warm.clear()
+    this.#readFrom.clear()
   }
 
   /**
@@ -367,6 +383,11 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
 
   logStartHeld(offset: number): void {
     this.partition.logStartHeld(offset)
+  }
+
+  failed(failure: ReplicaFailure, defect?: unknown): void {
+    if (defect !== undefined) this.partition.broke(defect)
+    else this.#store.fail(failure)
   }
 
   dropped(at: number): void {

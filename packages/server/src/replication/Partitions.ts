@@ -21,11 +21,13 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/Turn.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
+import { NodeHealth } from "../observe/NodeHealth.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { Peers } from "../peer/Peers.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import { Wal } from "../storage/wal/Wal.ts"
 import { BatchProposer } from "./BatchProposer.ts"
+import { FailedReplicas } from "./FailedReplicas.ts"
 import { FrameQueue } from "./FrameQueue.ts"
 import { HistoryReads } from "./HistoryReads.ts"
 import { MoveThrottle } from "./MoveThrottle.ts"
@@ -94,6 +96,7 @@ class Hosted {
   readonly #nowMillis: () => number
   readonly #measures: MeasureSet
   readonly #steps: ReplicaSteps
+  readonly #failures: FailedReplicas
 
   constructor(
     wal: Wal["Service"],
@@ -103,8 +106,10 @@ class Hosted {
     run: (start: Effect.Effect<unknown, never, Scope.Scope>) => void,
     nowMillis: () => number,
     measures: MeasureSet,
-    steps: ReplicaSteps
+    steps: ReplicaSteps,
+    failures: FailedReplicas
   ) {
+    this.#failures = failures
     this.#steps = steps
     this.#measures = measures
     this.#wal = wal
@@ -127,6 +132,7 @@ class Hosted {
     for (const { topic, partition } of delta.partitionsChanged) this.#change(topic, partition)
     for (const topic of delta.topicConfigsChanged) this.#reconfigure(topic)
     if (delta.brokerConfigsChanged) for (const topic of image.topics()) this.#reconfigure(topic)
+    this.#failures.applied(image)
   }
 
   #replicate({ hosting }: Replication, delta: MetadataDelta, image: MetadataImage, whole: boolean): void {
@@ -187,8 +193,10 @@ class Hosted {
       lastStableOffset: () => partition.lastStableOffset,
       heldByAll: () => partition.heldByAll,
       startAt: (offset) => partition.startAt(offset),
-      refuseAppends: () => partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
+      refuseAppends: () => store.fail({ kind: "broken", reason: `Cannot write to ${store.segments.directory}.` }),
+      failureChanged: () => this.#failureChanged(partition)
     }
+    if (this.replication === undefined && store.failure !== undefined) this.#failureChanged(partition)
     const failed = () => partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
     this.#proposer.register(image.stream, { durable: (endOffset) => partition.durable(endOffset), failed })
     partition.onLeadership = () => {
@@ -202,10 +210,17 @@ class Hosted {
     return partition
   }
 
+  #failureChanged(partition: Partition): void {
+    this.#failures.changed(partition, this.replication)
+    const isOffline = this.replication === undefined && partition.store.failure?.kind === "broken"
+    if (isOffline) partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
+  }
+
   /** The machine hears of durable writes, not the partition itself. */
   putInCharge(hosted: HostedReplica<Uint8Array, PartitionReplica>, replication: Replication, charge: Charge): void {
     const { partition } = hosted.shell
     partition.putInCharge(charge)
+    if (partition.store.failure !== undefined) this.#failureChanged(partition)
     this.#proposer.register(partition.stream, {
       durable: (sequence) => {
         replication.hosting.durable(hosted, sequence)
@@ -387,8 +402,10 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
 })
 
 const make = Effect.fnUntraced(function* (among: Among | undefined) {
-  yield* NodeConfig
+  const { nodeId } = yield* NodeConfig
   const metadata = yield* MetadataStore
+  const stores = yield* PartitionStores
+  const failures = new FailedReplicas(nodeId, stores.context, yield* NodeHealth)
   const scope = yield* Effect.scope
   const context = yield* Effect.context<never>()
   const clock = yield* Effect.clockWith(Effect.succeed)
@@ -397,15 +414,17 @@ const make = Effect.fnUntraced(function* (among: Among | undefined) {
     yield* Wal,
     yield* BatchProposer,
     metadata,
-    yield* PartitionStores,
+    stores,
     (start) => void runFork(Scope.provide(start, scope)),
     () => clock.currentTimeMillisUnsafe(),
     yield* Measures,
-    yield* makeReplicaSteps
+    yield* makeReplicaSteps,
+    failures
   )
   if (among !== undefined) hosting.replication = yield* makeReplication(hosting, among)
   for (const topic of metadata.image().topics()) hosting.host(topic)
   hosting.replication?.hosting.restored(metadata.image())
+  failures.applied(metadata.image())
   const unsubscribe = metadata.subscribe((delta, image, whole) => hosting.applied(delta, image, whole))
   yield* Effect.addFinalizer(() =>
     Effect.sync(() => {

@@ -1,20 +1,16 @@
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
-import { restarts } from "@chronik-effect/server/actor/Supervisor.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { Append } from "@chronik-effect/server/replication/Append.ts"
 import { Partition } from "@chronik-effect/server/replication/Partition.ts"
-import { Deferred, Effect, Exit, type Fiber, Layer, Logger } from "effect"
-import { TestClock } from "effect/testing"
+import { Deferred, Effect, Exit, type Fiber } from "effect"
 import { describe, expect, it } from "vitest"
 import { append, makeBatch, openStream, SETTINGS, start as startStorage } from "../storage/log/PartitionStoreWorld.ts"
 import { DiskFaulty } from "../support/DiskFaulty.ts"
 import { Answers, batchOf, readOffsets, run, startNode, turns, until } from "./PartitionHarness.ts"
 
-const SILENT = Logger.layer([])
-const { KAFKA_STORAGE_ERROR, OUT_OF_ORDER_SEQUENCE_NUMBER, UNKNOWN_SERVER_ERROR, UNKNOWN_TOPIC_OR_PARTITION } =
-  ErrorCode
+const { KAFKA_STORAGE_ERROR, OUT_OF_ORDER_SEQUENCE_NUMBER, UNKNOWN_TOPIC_OR_PARTITION } = ErrorCode
 
 describe("Partition", () => {
   it("gives dense offsets in the order of the calls, whoever calls, and answers in that order", () =>
@@ -214,46 +210,22 @@ describe("Partition", () => {
       })
     ))
 
-  it("completes what a dying fiber owed, starts it again, and keeps offsets dense", () =>
+  it("completes what a dying fiber owed, goes offline at the first defect, and leaves the others alone", () =>
     run(
       Effect.gen(function* () {
         const node = yield* startNode(new DiskFaulty(1))
-        const partition = node.partition(3)
+        const [sick, healthy] = [node.partition(4), node.partition(5)]
         const answers = new Answers()
-        const before = restarts.get("partition t-3") ?? 0
-        answers.send(partition, "before", batchOf(1))
-        partition.control(Effect.andThen(Effect.yieldNow, Effect.die(new Error("planted"))))
-        answers.send(partition, "behind", batchOf(1))
-        yield* until("both answers", () => answers.told.length === 2)
-        expect([...answers.told].sort()).toEqual(["before: at 0", `behind: error ${UNKNOWN_SERVER_ERROR}`])
-        answers.send(partition, "after", batchOf(1))
-        yield* until("the answer", () => answers.told.length === 3)
-        expect(answers.told.at(-1)).toBe("after: at 1")
-        expect((restarts.get("partition t-3") ?? 0) - before).toBe(1)
+        sick.control(Effect.andThen(Effect.yieldNow, Effect.die(new Error("planted"))))
+        answers.send(sick, "behind", batchOf(1))
+        yield* until("the answer", () => answers.told.length === 1)
+        expect(sick.store.failure).toEqual({ kind: "broken", reason: "An internal error occurred: Error: planted." })
+        answers.send(sick, "after", batchOf(1))
+        answers.send(healthy, "healthy", batchOf(1))
+        yield* until("all answers", () => answers.told.length === 3)
+        const refused = ["behind", "after"].map((name) => `${name}: error ${KAFKA_STORAGE_ERROR}`)
+        expect(answers.told).toEqual([...refused, "healthy: at 0"])
       })
-    ))
-
-  it("goes offline after too many defects within a minute, and leaves the others alone", () =>
-    Effect.runPromise(
-      Effect.scoped(
-        Effect.gen(function* () {
-          const node = yield* startNode(new DiskFaulty(1))
-          const sick = node.partition(4)
-          const healthy = node.partition(5)
-          for (let i = 0; i < 6; i++) {
-            sick.control(Effect.die(new Error("planted")))
-            yield* turns(5)
-            yield* TestClock.adjust("1 second")
-          }
-          yield* turns(20)
-          expect(sick.closedWith).toBe(KAFKA_STORAGE_ERROR)
-          const answers = new Answers()
-          answers.send(sick, "sick", batchOf(1))
-          answers.send(healthy, "healthy", batchOf(1))
-          yield* until("both answers", () => answers.told.length === 2)
-          expect([...answers.told].sort()).toEqual(["healthy: at 0", `sick: error ${KAFKA_STORAGE_ERROR}`])
-        })
-      ).pipe(Effect.provide(Layer.mergeAll(TestClock.layer(), SILENT)))
     ))
 
   it("wakes parked readers when the high watermark or the log start moves", () =>

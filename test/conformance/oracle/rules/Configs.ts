@@ -76,6 +76,8 @@ const ADDED: ReadonlyArray<string> = [
   "allow.everyone.if.no.acl.found",
   "super.users",
   "audit.log.enable",
+  "log.scrub.bytes.per.second",
+  "log.scrub.interval.ms",
   "metadata.acks"
 ]
 

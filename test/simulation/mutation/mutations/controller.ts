@@ -130,8 +130,8 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 19",
     what: "A leader that has restarted before anybody noticed is taken for the one that was elected.",
     file: `${CONTROLLER}/Elections.ts`,
-    find: "return leader === null || !this.#work.isLive(leader) || this.#hasRestarted(tracked)",
-    replace: "return leader === null || !this.#work.isLive(leader)",
+    find: "return leader === null || !this.#isLive(tracked, leader) || this.#hasRestarted(tracked)",
+    replace: "return leader === null || !this.#isLive(tracked, leader)",
     seedsMax: 30,
     sets: [...QUICK, "voters=3", "observers=2", "bias=restartNewLeader", "biasPartitionsOnly=true", "biasChance=0.5"]
   },

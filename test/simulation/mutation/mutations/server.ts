@@ -228,8 +228,8 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "the directory of a partition that is gone stays",
     "topics and moves",
     "storage/log/DroppedLogs.ts",
-    "    removeDirectory(context, name, identity.settings().fileDeleteDelayMs, doomedName)\n",
-    "",
+    "if (droppedAt === undefined) removeDirectory(context, name, delayMs)",
+    "if (droppedAt === undefined) return",
     { scene: "the directory of a deleted topic goes" }
   ),
   planted(

@@ -1,5 +1,6 @@
 /** Every scene, and a world in which a seed is the number of one: so a planted bug is looked for where the scene is. */
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
+import { DAMAGE_SCENES } from "./damage.ts"
 import { EMPTY_DISK_SCENES } from "./emptyDisks.ts"
 import { FAILOVER_SCENES } from "./failovers.ts"
 import { FORMATION_SCENES } from "./formation.ts"
@@ -36,7 +37,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...RESET_SCENES,
   ...PLACEMENT_SCENES,
   ...LATE_PARTITION_SCENES,
-  ...REMOVAL_SCENES
+  ...REMOVAL_SCENES,
+  ...DAMAGE_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {

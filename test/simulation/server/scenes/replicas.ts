@@ -158,7 +158,7 @@ const unreadable = (scene: Scene): void => {
   )
   const { disk } = leader
   const { refuse } = disk
-  disk.refuse = (operation, path) => (operation === "read" ? "EIO" : refuse(operation, path))
+  disk.refuse = (operation, path) => (operation === "read" ? "ENOMEM" : refuse(operation, path))
   away.start()
   scene.until("the leader says so", () => leader.errors.some((line) => line.includes("cannot be read for node")))
   write(scene, "the others go on")

@@ -18,6 +18,7 @@ import { MetricPage } from "../../observe/MetricPage.ts"
 import { ClientQuotas } from "../../quota/ClientQuotas.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { LogCleaner } from "../../storage/cleaning/LogCleaner.ts"
+import { Scrub } from "../../storage/cleaning/Scrub.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"
 import { Settler } from "../../storage/settling/Settler.ts"
 import { Wal } from "../../storage/wal/Wal.ts"
@@ -25,7 +26,7 @@ import { clusterMetrics, healthMetrics, replicaMetrics } from "./ClusterMetrics.
 import { endOffsets, groupMetrics } from "./GroupMetrics.ts"
 import { fiberMetrics, loopMetrics, processMetrics } from "./NodeMetrics.ts"
 import { networkMetrics, requestMetrics } from "./RequestMetrics.ts"
-import { diskMetrics, filesMetrics, walMetrics } from "./StorageMetrics.ts"
+import { diskMetrics, filesMetrics, scrubMetrics, walMetrics } from "./StorageMetrics.ts"
 import { topicMetrics } from "./TopicMetrics.ts"
 
 /** All of them, as they are now. */
@@ -46,6 +47,7 @@ export const metricsPage = Effect.gen(function* () {
   const { disk, dataDirectory } = (yield* PartitionStores).context
   diskMetrics(page, disk.space(dataDirectory))
   filesMetrics(page, (yield* Settler).stats, (yield* LogCleaner).stats)
+  scrubMetrics(page, (yield* Scrub).stats)
   yield* topicMetrics(page, partitions, image, measures)
   const fenced = [...image.brokers.values()].filter((broker) => broker.fenced).length
   clusterMetrics(page, (yield* MetadataLog).quorum(), nodeId, fenced, measures)

@@ -3,6 +3,7 @@ import type { DiskSpace } from "../../io/Disk.ts"
 import type { MeasureSet } from "../../observe/Measures.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 import type { CleanerStats } from "../../storage/cleaning/LogCleaner.ts"
+import type { ScrubStats } from "../../storage/cleaning/Scrub.ts"
 import type { SettlerStats } from "../../storage/settling/Settler.ts"
 import type { WalStats } from "../../storage/wal/Wal.ts"
 
@@ -27,6 +28,13 @@ export const diskMetrics = (page: MetricPage, space: DiskSpace | undefined): voi
   if (space === undefined) return
   page.gauge("chronik_disk_total_bytes", "Size of the file system with the data directory.", space.totalBytes)
   page.gauge("chronik_disk_free_bytes", "What is left of it.", space.usableBytes)
+}
+
+export const scrubMetrics = (page: MetricPage, scrub: ScrubStats): void => {
+  page.counter("chronik_scrub_read_bytes_total", "Bytes of segment files that the scrub has verified.", scrub.bytesRead)
+  page.counter("chronik_scrub_passes_total", "Completed passes of the scrub over all segment files.", scrub.passes)
+  const remaining = Math.max(0, scrub.passBytes - scrub.passBytesDone)
+  page.gauge("chronik_scrub_remaining_bytes", "Bytes that the current pass of the scrub has yet to read.", remaining)
 }
 
 export const filesMetrics = (page: MetricPage, settler: SettlerStats, cleaner: CleanerStats): void => {

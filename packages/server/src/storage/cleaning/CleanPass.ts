@@ -169,8 +169,11 @@ const gatherDirty = Effect.fnUntraced(function* (
   return endOffset
 })
 
-const broken = (file: SegmentFile, bytes: Uint8Array, pos: number, problem: string) =>
-  Effect.fail(file.damaged(`the records of the batch at offset ${RecordBatch.baseOffset(bytes, pos)}: ${problem}`))
+/** No damage of this replica: the checksum is right, so every replica holds the same batch. */
+const broken = (file: SegmentFile, bytes: Uint8Array, pos: number, problem: string) => {
+  const reason = `the records of the batch at offset ${RecordBatch.baseOffset(bytes, pos)}: ${problem}`
+  return Effect.fail(new StorageError({ path: file.logPath, reason }))
+}
 
 const rulesOf = (
   { store, nowMillis }: Pass,

@@ -166,6 +166,8 @@ const look = (cleaner: Cleaner, store: PartitionStore): ReadonlyArray<Due> => {
     context.uncleaned.delete(store)
     return []
   }
+  // Compaction would cover a gap with empty batches, and so hide that records are missing.
+  if (store.failure !== undefined) return []
   const { segments } = store
   const isClean = segments.endOffset <= store.cleanedOffset
   if (isClean && store.deleteHorizonMillis === Number.POSITIVE_INFINITY) {
@@ -270,6 +272,7 @@ const giveUp = (
   store.segments.notCleanable = error.message
   context.uncleaned.delete(store)
   stats.uncleanable++
+  store.failIfDamaged(error)
   context.report(
     `The log in ${store.segments.directory} is not compacted any more until the next start; all others are. ${error.message}`
   )

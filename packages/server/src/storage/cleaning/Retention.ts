@@ -77,6 +77,7 @@ export const retain = (store: PartitionStore, nowMillis: number): boolean => {
   } catch (error) {
     // One unreadable time index must not keep the disk of all others from being freed.
     if (!(error instanceof StorageError)) throw error
+    store.failIfDamaged(error)
     store.context.report(`Retention skips a partition. ${error.message}`)
     return false
   }

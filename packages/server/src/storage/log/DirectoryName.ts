@@ -26,7 +26,12 @@ export const topicIdOfDirectory = (name: string): string | undefined => /^.+-\d+
 /** Of a replica that has left the node by the metadata entry that ends at `at`. The name says so before the write-ahead log does. */
 export const droppedDirectoryName = (stream: number, at: number): string => `${stream}.${at}.dropped${DELETED_SUFFIX}`
 
+/** The same for a failed replica, whose files are kept until a healthy copy exists. */
+export const keptDirectoryName = (stream: number, at: number): string => `${stream}.${at}.damaged`
+
 export const dropOfDirectory = (name: string): { readonly stream: number; readonly at: number } | undefined => {
   const [stream = 0, at = 0] = name.split(".", 2).map(Number)
-  return name === droppedDirectoryName(stream, at) ? { stream, at } : undefined
+  return name === droppedDirectoryName(stream, at) || name === keptDirectoryName(stream, at)
+    ? { stream, at }
+    : undefined
 }

@@ -3,6 +3,8 @@
  *
  * A directory is renamed at once and removed later (`Removals`). Of a replica that has left the promise stays, and the metadata offset at
  * which it did: in the directory's new name, in a frame of the WAL, and in checkpoints. `PartitionStores` owns the maps that are changed here.
+ *
+ * The directory of a failed replica is renamed too, and kept until `deleteKeptLog`.
  */
 import { DiskError } from "../../io/Disk.ts"
 import {
@@ -10,9 +12,11 @@ import {
   deletedDirectoryName,
   dropOfDirectory,
   droppedDirectoryName,
+  keptDirectoryName,
   partitionDirectoryName,
   topicIdOfDirectory
 } from "./DirectoryName.ts"
+import { FAILURE_MARKER } from "./FailureMarker.ts"
 import { RecoveredStream } from "./LogRecovery.ts"
 import type { PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
 import { noteDropped, type StoreContext } from "./SegmentsContext.ts"
@@ -28,6 +32,9 @@ export const completeDrops = (context: StoreContext, { streams, directories }: R
   for (const name of directories) {
     const drop = dropOfDirectory(name)
     const known = drop && streams.get(drop.stream)
+    if (drop !== undefined && name === keptDirectoryName(drop.stream, drop.at)) {
+      context.keptLogs.set(drop.stream, { path: context.disk.join(context.directory, name), at: drop.at })
+    }
     if (drop === undefined || (known?.hostedAt ?? 0) >= drop.at) continue
     streams.set(drop.stream, droppedStream(known?.promised ?? 0, drop.at))
     // Without room for the note the directory is not swept, and tells the next start.
@@ -48,7 +55,7 @@ export const deleteStore = (
   stores: Map<number, PartitionStore>,
   recovering: Recovering,
   store: PartitionStore,
-  doomedName?: string
+  droppedAt?: number
 ): void => {
   store.markDeleted()
   stores.delete(store.stream)
@@ -62,7 +69,11 @@ export const deleteStore = (
   // A node that starts may learn of the deletion before it sweeps what nobody has asked for.
   recovering.directories.delete(name)
   try {
-    removeDirectory(context, name, identity.settings().fileDeleteDelayMs, doomedName)
+    const delayMs = identity.settings().fileDeleteDelayMs
+    if (droppedAt === undefined) removeDirectory(context, name, delayMs)
+    else if (!keepIfFailed(context, name, store.stream, droppedAt, store.failure !== undefined)) {
+      removeDirectory(context, name, delayMs, droppedDirectoryName(store.stream, droppedAt))
+    }
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     context.report(`The directory of a deleted topic stays until the next start. ${error.message}`)
@@ -77,7 +88,7 @@ export const dropStore = (
   at: number
 ): void => {
   recovering.streams.set(store.stream, droppedStream(store.promised, at))
-  deleteStore(context, stores, recovering, store, droppedDirectoryName(store.stream, at))
+  deleteStore(context, stores, recovering, store, at)
 }
 
 export const dropRemains = (
@@ -96,7 +107,40 @@ export const dropRemains = (
       `What is left here of ${topic}-${partition} stays until the next start: the write-ahead log has no room to note that this node holds it no longer.`
     )
   }
-  if (directories.delete(name)) removeDirectory(context, name, 0, droppedDirectoryName(stream, at))
+  if (!directories.delete(name) || keepIfFailed(context, name, stream, at)) return
+  removeDirectory(context, name, 0, droppedDirectoryName(stream, at))
+}
+
+/**
+ * Moves the directory of a failed replica aside, and returns whether it did. If one is kept already, this one is a learner's partial
+ * copy, and holds nothing that the leader lacks. Throws `DiskError`.
+ */
+export const keepIfFailed = (
+  { disk, directory, keptLogs }: StoreContext,
+  name: string,
+  stream: number,
+  at: number,
+  hasFailed = disk.exists(disk.join(directory, name, FAILURE_MARKER))
+): boolean => {
+  if (!hasFailed || keptLogs.has(stream)) return false
+  const path = disk.join(directory, keptDirectoryName(stream, at))
+  disk.rename(disk.join(directory, name), path)
+  keptLogs.set(stream, { path, at })
+  return true
+}
+
+/** A healthy copy has replaced the files that were moved aside. */
+export const deleteKeptLog = (context: StoreContext, stream: number): void => {
+  const { path, at } = context.keptLogs.get(stream)!
+  context.keptLogs.delete(stream)
+  try {
+    if (context.disk.exists(path)) {
+      removeDirectory(context, keptDirectoryName(stream, at), 0, droppedDirectoryName(stream, at))
+    }
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    context.warn(`${path} stays until the next start. ${error.message}`)
+  }
 }
 
 export const removeDirectory = (

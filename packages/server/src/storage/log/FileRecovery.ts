@@ -8,20 +8,27 @@
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { CleanPartition } from "./Checkpoint.ts"
 import { DELETED_SUFFIX } from "./DirectoryName.ts"
+import { endProblem, sizeOnDisk, sizeProblem } from "./FileCheck.ts"
 import { INDEX_SUFFIX, LOG_SUFFIX, SegmentFile, segmentName, TIME_INDEX_SUFFIX } from "./SegmentFile.ts"
 import { completeSwaps, isSwapName, isUnfinishedName } from "./SegmentSwap.ts"
 import type { Segments } from "./Segments.ts"
-import { storageMessage } from "./SegmentsContext.ts"
 import type { RecoveredStream } from "./StreamRecovery.ts"
 
-export const restoreFiles = (segments: Segments, clean: CleanPartition): void => {
+/** Returns a sentence if a file is missing or short. */
+export const restoreFiles = (segments: Segments, clean: CleanPartition): string | undefined => {
+  let firstProblem: string | undefined
   for (const [base, end, size, timestamp, offset, first] of clean.files) {
     const path = segments.context.disk.join(segments.directory, segmentName(base!))
     const file = new SegmentFile(segments.context, path, base!, end!, size!)
     if (timestamp! > -2) file.setLargestTimestamp(timestamp!, offset!)
     if (first! > -2) file.firstTimestamp = first!
-    segments.add(file)
+    const found = sizeOnDisk(segments.context, file.logPath)
+    const problem = sizeProblem(file, found)
+    firstProblem ??= problem
+    file.closed = problem !== undefined
+    if (found !== undefined) segments.add(file)
   }
+  return firstProblem
 }
 
 const removeFile = (segments: Segments, base: number): void => {
@@ -53,7 +60,8 @@ const namesAfterSwaps = (segments: Segments): ReadonlyArray<string> => {
   return context.disk.list(directory)
 }
 
-export const findFiles = (segments: Segments, recovered: RecoveredStream, walFirst: number): void => {
+/** Returns a sentence if a file ends before the next one begins. */
+export const findFiles = (segments: Segments, recovered: RecoveredStream, walFirst: number): string | undefined => {
   const { context, directory } = segments
   const { disk } = context
   const filesEndMax = Math.max(recovered.filesEndMax, recovered.settledOffset)
@@ -75,9 +83,15 @@ export const findFiles = (segments: Segments, recovered: RecoveredStream, walFir
     const path = disk.join(directory, segmentName(base!))
     const size = context.handles.get(path + LOG_SUFFIX).size()
     const file = new SegmentFile(context, path, base, bases[i + 1] ?? Number.MAX_SAFE_INTEGER, size)
-    if (i === bases.length - 1 && !cutTail(segments, file, end, filesEndMax, recovered.deletedEnd)) return
+    if (i === bases.length - 1 && !cutTail(segments, file, end, filesEndMax, recovered)) return
     segments.add(file)
   })
+  for (const file of segments.files) {
+    const isInner = file.baseOffset !== bases.at(-1) && file.endOffset > recovered.logStartOffset
+    const problem = isInner ? endProblem(file) : undefined
+    if (problem !== undefined) return problem
+  }
+  return undefined
 }
 
 /** Finds where the last file ends, at `endMax` at most. False when nothing is left of it. */
@@ -86,7 +100,7 @@ const cutTail = (
   file: SegmentFile,
   endMax: number,
   truncatedTo: number,
-  deletedEnd: number
+  { deletedEnd, settledOffset }: RecoveredStream
 ): boolean => {
   const { context } = segments
   const bytes = file.size
@@ -104,24 +118,17 @@ const cutTail = (
   // A settle was interrupted whose records have been deleted since: the file goes with what is below the log start.
   const isDeleted = end < deletedEnd
   if (stopped < bytes && endMax === Number.MAX_SAFE_INTEGER && !isDeleted) {
-    context.report(storageMessage(file.logPath, `no batch continues the log at position ${stopped} of ${bytes}`))
+    context.report(`No batch continues the log at position ${stopped} of ${bytes} in ${file.logPath}.`)
   }
   file.size = stopped
   file.endOffset = Math.max(end, file.baseOffset)
   file.cutIndexes()
-  if (stopped < bytes && endMax !== Number.MAX_SAFE_INTEGER) {
+  // Below what the checkpoint vouches for the scan has met damage, not a torn write: the bytes behind it are kept.
+  if (stopped < bytes && endMax !== Number.MAX_SAFE_INTEGER && (end >= settledOffset || isDeleted)) {
     const handle = context.handles.get(file.logPath)
     handle.truncate(stopped)
     // The note of the truncation may be recycled soon; an interrupted settle is repeated anyway.
     if (truncatedTo === endMax) handle.datasyncNow()
   }
   return end > file.baseOffset || stopped > 0 || isDeleted
-}
-
-export const reportHole = (segments: Segments, logStartOffset: number, nextOffset: number): void => {
-  const { files, endOffset, context, directory } = segments
-  if (files.length === 0 || endOffset >= nextOffset || endOffset < logStartOffset) return
-  context.report(
-    storageMessage(directory, `offsets ${endOffset} to ${nextOffset - 1} are missing and reads of them will fail`)
-  )
 }

@@ -9,7 +9,7 @@
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Lease } from "../../io/Slabs.ts"
 import type { PartitionStore } from "./PartitionStore.ts"
-import { Read } from "./PartitionStoreRead.ts"
+import { Read, readFailed } from "./PartitionStoreRead.ts"
 import type { SegmentFile } from "./SegmentFile.ts"
 import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
 import { readTook, readWentWrong } from "./SlowReads.ts"
@@ -69,6 +69,14 @@ export const readSpan = (
   endOffset: number,
   maxBytes: number
 ): Read | undefined => {
+  try {
+    return findSpan(store, offset, endOffset, maxBytes)
+  } catch (error) {
+    throw readFailed(store, error)
+  }
+}
+
+const findSpan = (store: PartitionStore, offset: number, endOffset: number, maxBytes: number): Read | undefined => {
   const { segments, context } = store
   if (maxBytes < SPAN_BYTES_MIN || offset < store.logStartOffset || offset >= segments.endOffset) return undefined
   const file = segments.find(offset)

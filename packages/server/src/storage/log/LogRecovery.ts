@@ -1,16 +1,22 @@
 /**
  * The log of one partition at start, put together in this order: what the WAL says (`StreamRecovery`), large batches that may be torn
  * (`PlacedRecovery`), the files (`FileRecovery`), leader epochs, and producers (`ProducerRecovery`).
+ *
+ * A file that is missing, short or unreadable fails this replica only. The log keeps its end, and has a gap that reads reject.
  */
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
+import { isWorse, type ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import { readWhole } from "../../io/Disk.ts"
 import { partitionDirectoryName } from "./DirectoryName.ts"
-import { findFiles, reportHole, restoreFiles } from "./FileRecovery.ts"
+import { savedFailure } from "./FailureMarker.ts"
+import { gapProblem } from "./FileCheck.ts"
+import { findFiles, restoreFiles } from "./FileRecovery.ts"
 import { type PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
 import { settlePlaced } from "./PlacedRecovery.ts"
 import { recoverProducers } from "./ProducerRecovery.ts"
+import { storageError } from "./SegmentFile.ts"
 import { LEADER_EPOCH_FILE, Segments } from "./Segments.ts"
 import { StorageError, type StoreContext } from "./SegmentsContext.ts"
 import { RecoveredStream } from "./StreamRecovery.ts"
@@ -25,27 +31,84 @@ export const recoverStore = (
   directoryExists: boolean
 ): PartitionStore => {
   const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
-  const segments = new Segments(
-    context,
-    context.disk.join(context.directory, name),
-    () => identity.settings().fileDeleteDelayMs
-  )
+  const directory = context.disk.join(context.directory, name)
+  const noFiles = () => new Segments(context, directory, () => identity.settings().fileDeleteDelayMs)
+  const saved = directoryExists ? savedFailure(noFiles()) : undefined
+  let found: Found
+  try {
+    found = withFiles(noFiles(), identity, recovered, directoryExists)
+  } catch (error) {
+    const failure = unreadable(directory, error)
+    recovered.placedAreSettled()
+    found = { store: makeStore(noFiles(), identity, recovered, recovered.logStartOffset), failure }
+  }
+  const { store, failure } = found
+  const worst = saved !== undefined && isWorse(saved, failure) ? saved : failure
+  if (worst !== undefined) store.fail(worst)
+  return store
+}
+
+/** The state of the log is unknown, so the replica stops until a start can read its files. Throws any error that is no damage. */
+const unreadable = (directory: string, error: unknown): ReplicaFailure => {
+  const cause = storageError(directory, error)
+  if (!(cause instanceof StorageError && cause.isDamage === true)) throw cause
+  return { kind: "broken", reason: cause.message }
+}
+
+interface Found {
+  readonly store: PartitionStore
+  readonly failure: ReplicaFailure | undefined
+}
+
+const withFiles = (
+  segments: Segments,
+  identity: PartitionIdentity,
+  recovered: RecoveredStream,
+  directoryExists: boolean
+): Found => {
+  const { context } = segments
   segments.directoryExists = directoryExists
   const isCut = recovered.clean === undefined && settlePlaced(context, segments.directory, recovered)
   const walFirst = recovered.batches[0]?.baseOffset ?? recovered.clean?.batches[0] ?? -1
-  if (recovered.clean !== undefined) restoreFiles(segments, recovered.clean)
-  else if (directoryExists) findFiles(segments, recovered, walFirst)
+  let problem: string | undefined
+  if (recovered.clean !== undefined) problem = restoreFiles(segments, recovered.clean)
+  else if (directoryExists) problem = findFiles(segments, recovered, walFirst)
   segments.removeBelow(recovered.logStartOffset)
-  let logStartOffset = Math.max(recovered.logStartOffset, segments.firstOffset)
-  if (segments.files.length === 0 && walFirst > logStartOffset) logStartOffset = walFirst
-  const batchesEnd = recovered.batches.at(-1)?.endOffset ?? -1
+  // A log start that moved because the first file is missing would make the other replicas delete those records, too.
+  const firstHeld = segments.files.length > 0 ? segments.firstOffset : walFirst
+  const logStartOffset = context.hasPeers ? recovered.logStartOffset : Math.max(recovered.logStartOffset, firstHeld)
+  const store = makeStore(segments, identity, recovered, logStartOffset)
+  problem ??= gapProblem(segments, recovered.logStartOffset, walFirst < 0 ? store.logEndOffset : walFirst)
+  let failure: ReplicaFailure | undefined =
+    // In a damaged log, a large batch that looks torn may have been acknowledged.
+    problem === undefined ? undefined : { kind: isCut && context.hasPeers ? "incomplete" : "damaged", reason: problem }
+  try {
+    recoverProducers(store, recovered)
+  } catch (error) {
+    const broken = unreadable(segments.directory, error)
+    if (isWorse(broken, failure)) failure = broken
+  }
+  if (isCut && store.noteEnd() < 0) {
+    const reason = "the write-ahead log has no room to note where it ends"
+    throw new StorageError({ path: segments.directory, reason })
+  }
+  return { store, failure }
+}
+
+const makeStore = (
+  segments: Segments,
+  identity: PartitionIdentity,
+  recovered: RecoveredStream,
+  logStartOffset: number
+): PartitionStore => {
+  const { context } = segments
   const logEndOffset = Math.max(
     logStartOffset,
     segments.endOffset,
-    batchesEnd,
+    recovered.batches.at(-1)?.endOffset ?? -1,
+    recovered.placed.at(-1)?.endOffset ?? -1,
     recovered.clean?.logEndOffset ?? recovered.settledOffset
   )
-  reportHole(segments, logStartOffset, walFirst < 0 ? logEndOffset : walFirst)
   const epochs = recoverEpochs(segments, recovered, logStartOffset, logEndOffset)
   const store = new PartitionStore(identity, context, segments, {
     logStartOffset,
@@ -68,12 +131,7 @@ export const recoverStore = (
   }
   indexBatches(store, recovered)
   if ((segments.files.length > 0 || store.index.size > 0) && identity.settings().compacts) context.uncleaned.add(store)
-  recoverProducers(store, recovered)
   store.owesSnapshot = recovered.placedAddress >= 0 || recovered.belowStart.length > 0
-  if (isCut && store.noteEnd() < 0) {
-    const reason = "the write-ahead log has no room to note where it ends"
-    throw new StorageError({ path: segments.directory, reason })
-  }
   return store
 }
 

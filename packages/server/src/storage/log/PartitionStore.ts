@@ -29,6 +29,7 @@ import {
 import { LogIndex } from "@chronik-effect/core/log/LogIndex.ts"
 import type { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import type { SegmentRolls } from "@chronik-effect/core/log/SegmentRolls.ts"
+import { isWorse, type ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import {
   endOffset as endOffsetOf,
   maxTimestamp,
@@ -38,12 +39,13 @@ import {
 } from "@chronik-effect/core/record/RecordBatch.ts"
 import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
 import type { Effect } from "effect"
+import { saveFailure } from "./FailureMarker.ts"
 import { type ColdRead, Read, readCold, readInto, replayProducers } from "./PartitionStoreRead.ts"
 import { rewindSnapshots } from "./PartitionStoreSnapshots.ts"
 import { maxTimestampOf, offsetForTimestamp, type TimestampedOffset } from "./PartitionStoreTime.ts"
 import { NOT_PLACED, type PlacedBounds, place } from "./PlacedBatches.ts"
 import type { Segments } from "./Segments.ts"
-import { noteDropped, type StorageError, type StoreContext } from "./SegmentsContext.ts"
+import { noteDropped, StorageError, type StoreContext } from "./SegmentsContext.ts"
 
 export type { Lease } from "../../io/Slabs.ts"
 export { type ColdRead, Read } from "./PartitionStoreRead.ts"
@@ -62,6 +64,8 @@ export interface StoreOwner {
   readonly startAt: (offset: number) => void
   /** Its files cannot be written, and the log can hold no more for it: offline until the next start. */
   readonly refuseAppends?: () => void
+  /** `PartitionStore.failure` has changed. */
+  readonly failureChanged?: () => void
 }
 
 export interface PartitionIdentity {
@@ -90,6 +94,8 @@ export class PartitionStore {
   /** Highest offset known to be committed when last noted in the WAL; after a start, what was recovered. */
   notedHighWatermark = 0
   deleted = false
+  /** Changed by `fail` and `repaired` only. */
+  failure: ReplicaFailure | undefined
   /** The newest epoch that this replica has promised; 0 on a node alone. */
   promised = 0
   /** The metadata offset at which this log began here. Older entries, applied again after a start, do not touch it. */
@@ -216,6 +222,7 @@ export class PartitionStore {
     this.index.clear()
     this.#logEndOffset = endOffset
     this.owesSnapshot = true
+    this.context.onPlaced(this)
   }
 
   /**
@@ -249,8 +256,8 @@ export class PartitionStore {
    * **Errors** throws `StorageError` when the disk refuses or a batch on it is damaged: wrong data is never returned.
    * **Gotchas** with `cold` set there are no slices yet: `readCold` gets them.
    */
-  read(offset: number, endOffset: number, maxBytes: number, minOneBatch: boolean): Read {
-    const read = new Read(offset)
+  read(offset: number, endOffset: number, maxBytes: number, minOneBatch: boolean, verifiesAll = false): Read {
+    const read = new Read(offset, verifiesAll)
     const limit = Math.min(endOffset, this.#logEndOffset)
     if (offset < this.#logStartOffset || offset >= limit) return read
     readInto(this, read, limit, maxBytes, minOneBatch)
@@ -414,6 +421,31 @@ export class PartitionStore {
    */
   mark(news: number): boolean {
     return this.#offsetFrame(FrameKind.HighWatermark, this.notedHighWatermark, news)
+  }
+
+  /** The one way for a replica to fail: it is logged, recorded on disk, and told to the owner. */
+  fail(failure: ReplicaFailure): void {
+    if (this.deleted || !isWorse(failure, this.failure)) return
+    this.failure = failure
+    this.context.report(
+      `The replica of ${this.identity.topic}-${this.identity.partition} has failed. ${failure.reason}`
+    )
+    saveFailure(this.segments, failure)
+    this.owner?.failureChanged?.()
+  }
+
+  /** Fails the replica if `error` shows that stored bytes are damaged. */
+  failIfDamaged(error: unknown): void {
+    if (!(error instanceof StorageError && error.isDamage === true)) return
+    this.fail({ kind: "damaged", reason: `${error.message.replace(/\.$/, "")}.` })
+  }
+
+  /** Every file of a damaged log was read without an error. */
+  repaired(): void {
+    if (this.deleted) return
+    this.failure = undefined
+    saveFailure(this.segments, undefined)
+    this.owner?.failureChanged?.()
   }
 
   /** The topic is gone: nothing is readable, and a settle or a read under way ends. */

@@ -10,7 +10,7 @@
  */
 import type { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { Effect } from "effect"
+import { Cause, Effect } from "effect"
 import type { DiskFile } from "../../io/Disk.ts"
 import type { Lease } from "../../io/Slabs.ts"
 import type { FileSpan } from "./FileSpan.ts"
@@ -46,8 +46,12 @@ export class Read {
   /** In the place of slices: only from `readSpan`. */
   span: FileSpan | undefined
 
-  constructor(offset: number) {
+  /** Checksums are verified for recently written bytes, too. */
+  readonly verifiesAll: boolean
+
+  constructor(offset: number, verifiesAll = false) {
     this.nextOffset = offset
+    this.verifiesAll = verifiesAll
   }
 }
 
@@ -57,6 +61,7 @@ export interface ColdRead {
   readonly endOffset: number
   readonly maxBytes: number
   readonly minOneBatch: boolean
+  readonly verifiesAll?: boolean
 }
 
 /** Fills `read` from `read.nextOffset` on. */
@@ -76,7 +81,7 @@ export const readInto = (
       if (!file.isWarm(landing.position) || store.context.disk.nowMicros() < store.context.poolUntilMicros) {
         // Only a whole read is cold: what is in hand goes out first, the next fetch begins with the cold part.
         if (read.bytes > 0) return
-        read.cold = { offset: read.nextOffset, endOffset, maxBytes, minOneBatch }
+        read.cold = { offset: read.nextOffset, endOffset, maxBytes, minOneBatch, verifiesAll: read.verifiesAll }
         read.bytes = Math.max(1, Math.min(maxBytes, file.size - landing.position))
         return
       }
@@ -91,14 +96,22 @@ export const readInto = (
     if (read.nextOffset < endOffset) readWal(store, read, endOffset, maxBytes, minOneBatch)
   } catch (error) {
     for (const lease of read.leases) lease.release()
-    throw storageError(segments.directory, error)
+    throw readFailed(store, error)
   }
+}
+
+/** What to throw for an error during a read. Damage fails the replica. */
+export const readFailed = (store: PartitionStore, error: unknown): unknown => {
+  const cause = storageError(store.segments.directory, error)
+  store.failIfDamaged(cause)
+  return cause
 }
 
 const missing = (store: PartitionStore, offset: number): StorageError =>
   new StorageError({
     path: store.segments.directory,
-    reason: `offset ${offset} lies neither in a segment file nor in the WAL; restore this replica`
+    reason: `offset ${offset} lies neither in a segment file nor in the WAL`,
+    isDamage: true
   })
 
 const readFile = (store: PartitionStore, file: SegmentFile, buffer: PooledBuffer, scan: FileScan): number => {
@@ -116,7 +129,7 @@ const readFile = (store: PartitionStore, file: SegmentFile, buffer: PooledBuffer
 
 /** The same for bytes that are not in the page cache: each piece through the thread pool. */
 export const readCold = Effect.fnUntraced(function* (store: PartitionStore, plan: ColdRead) {
-  const read = new Read(plan.offset)
+  const read = new Read(plan.offset, plan.verifiesAll)
   const { segments } = store
   // The log start has moved meanwhile: the next look finds the offset out of range.
   if (plan.offset < store.logStartOffset) return read
@@ -131,7 +144,10 @@ export const readCold = Effect.fnUntraced(function* (store: PartitionStore, plan
   yield* Effect.onExit(readColdFile(store, file, read, plan), (exit) =>
     Effect.sync(() => {
       file.release()
-      if (exit._tag === "Failure") for (const lease of read.leases) lease.release()
+      if (exit._tag === "Success") return
+      for (const lease of read.leases) lease.release()
+      // Retention or compaction may have taken the file out of the log meanwhile.
+      if (segments.files.includes(file)) store.failIfDamaged(Cause.squash(exit.cause))
     })
   )
   return read
@@ -144,6 +160,7 @@ const readColdFile = Effect.fnUntraced(function* (
   plan: ColdRead
 ) {
   const { version } = file
+  if (file.baseOffset > plan.offset) return yield* missing(store, plan.offset)
   const make = () => new FileScan(store, file, read, plan.endOffset, plan.maxBytes, plan.minOneBatch)
   const scan = yield* attempt(file, make)
   while (!scan.done) {
@@ -308,9 +325,11 @@ class FileScan {
   }
 
   #verify(bytes: Uint8Array, start: number, end: number, position: number): void {
-    if (this.#file.isVerified(position + start, position + end)) return
+    const isVerified = !this.#read.verifiesAll && this.#file.isVerified(position + start, position + end)
     for (let pos = start; pos < end; pos += RecordBatch.sizeInBytes(bytes, pos)) {
-      if (RecordBatch.verifyCrc(bytes, pos) && hasNotedEpoch(this.#store, bytes, pos)) continue
+      if ((isVerified || RecordBatch.verifyCrc(bytes, pos)) && hasNotedEpoch(this.#store, bytes, pos)) continue
+      // No later read may skip the check.
+      this.#file.verifiedTo = this.#file.verifiedFrom
       throw this.#file.damaged(`the batch at position ${position + pos} has a wrong checksum`)
     }
     this.#file.verified(position + start, position + end)
@@ -342,6 +361,7 @@ const readWal = (
   const { index, context } = store
   const { wal } = context
   let chunk: Uint8Array | undefined
+  if (index.size === 0 && read.bytes === 0) throw missing(store, read.nextOffset)
   for (let i = index.indexOf(read.nextOffset); i < index.size; i++) {
     const length = index.length(i)
     if (index.baseOffset(i) > read.nextOffset) {
@@ -416,10 +436,8 @@ export const checkWalBatch = (store: PartitionStore, i: number, bytes: Uint8Arra
     RecordBatch.verifyCrc(bytes, pos) &&
     hasNotedEpoch(store, bytes, pos)
   if (isIt) return
-  throw new StorageError({
-    path: store.segments.directory,
-    reason: `the batch at offset ${index.baseOffset(i)} is damaged in the WAL (address ${index.address(i)}); restore this replica`
-  })
+  const reason = `the batch at offset ${index.baseOffset(i)} is damaged in the WAL (address ${index.address(i)})`
+  throw readFailed(store, new StorageError({ path: store.segments.directory, reason, isDamage: true }))
 }
 
 /** Batch `i` of the WAL part: a view of the ring, or read and checked into `buffer`. Throws `StorageError`, `DiskError`. */

@@ -17,7 +17,7 @@ import { compress } from "../../io/Compression.ts"
 import type { DiskError } from "../../io/Disk.ts"
 import { CleanWork } from "../cleaning/CleanWork.ts"
 import type { PartitionStore } from "./PartitionStore.ts"
-import { walBatch } from "./PartitionStoreRead.ts"
+import { readFailed, walBatch } from "./PartitionStoreRead.ts"
 import { type Landing, type SegmentFile, storageError } from "./SegmentFile.ts"
 import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
 import { StorageError } from "./SegmentsContext.ts"
@@ -198,7 +198,7 @@ const attempt = <A>(store: PartitionStore, run: () => A): Effect.Effect<A, Stora
     try {
       return Effect.succeed(run())
     } catch (error) {
-      const cause = storageError(store.segments.directory, error)
+      const cause = readFailed(store, error)
       return cause instanceof StorageError ? Effect.fail(cause) : Effect.die(error)
     }
   })

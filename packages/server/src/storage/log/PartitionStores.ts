@@ -27,6 +27,7 @@ import {
   deleteStore,
   dropRemains,
   dropStore,
+  keepIfFailed,
   type Recovering,
   removeDirectory,
   sweepOrphans
@@ -35,6 +36,7 @@ import { collectLogs, type RecoveredStream, recoverStore } from "./LogRecovery.t
 import type { PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
 import { saveProducers } from "./PartitionStoreSnapshots.ts"
 import { PLACED_BYTES_MIN } from "./PlacedBatches.ts"
+import { provePlaced } from "./PlacedRecovery.ts"
 import { Removals } from "./Removals.ts"
 import { SegmentFileBuffers } from "./SegmentFileBuffers.ts"
 import { OPEN_FILES_MAX, SegmentFileHandles } from "./SegmentFileHandles.ts"
@@ -45,6 +47,7 @@ import { noteDropped, StorageError, type StoreContext } from "./SegmentsContext.
 export interface PartitionStoresOptions {
   readonly dataDir: string
   readonly decompress: Decompressor
+  readonly hasPeers?: boolean
   readonly openFilesMax?: number
   /** Data settled longer ago is read through the thread pool. Default 512 MiB. */
   readonly warmBytes?: number
@@ -148,6 +151,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     Effect.suspend(() => (uncovered.address >= address ? Effect.void : leaveOne)).pipe(checkpoints.withPermits(1))
 
   yield* supervise(REMOVER_FIBER, context.removals.run)
+  if (context.hasPeers) yield* provePlaced(context)
   const leaveCheckpoint = Effect.suspend(() => {
     for (const store of stores.values()) finishStore(store)
     context.removals.finishNow()
@@ -197,6 +201,7 @@ const writeCheckpointNow = ({ disk, dataDirectory }: StoreContext, content: Chec
 
 /** The clean start believes the checkpoint, not the directory: what was cut must be gone. */
 const finishStore = (store: PartitionStore): void => {
+  if (store.failure !== undefined) return
   const { segments } = store
   finishNow(segments)
   segments.applyCutsNow()
@@ -231,10 +236,13 @@ const makeContext = Effect.fnUntraced(function* (
     wal,
     settlingBelow: 0,
     placedBytes: 0,
+    onPlaced: () => {},
     onBacklog: () => {},
     placedBytesMin: options.placedBytesMin ?? PLACED_BYTES_MIN,
     disk,
     dataDirectory: options.dataDir,
+    hasPeers: options.hasPeers === true,
+    keptLogs: new Map(),
     directory: disk.join(options.dataDir, "topics"),
     handles,
     buffers: new SegmentFileBuffers(),
@@ -302,7 +310,8 @@ const openStore = (
   // A crash may have come between the note that the log was dropped and the end of its files.
   if (recovered?.dropped) {
     recovering.directories.delete(name)
-    if (context.disk.exists(context.disk.join(context.directory, name))) removeDirectory(context, name, 0)
+    const exists = context.disk.exists(context.disk.join(context.directory, name))
+    if (exists && !keepIfFailed(context, name, identity.stream, recovered.hostedAt)) removeDirectory(context, name, 0)
     // The old files must be gone for good before the WAL says that a log has begun under their name.
     context.disk.syncDirectory(context.directory)
   }
@@ -327,7 +336,9 @@ const takeCheckpoint = (
     producers += store.producers.size
   }
   const isSmall = batches <= CLEAN_BATCHES_MAX && producers <= CLEAN_PRODUCERS_MAX
-  const isClean = clean && isSmall && [...recovering.streams.values()].every(({ dropped }) => dropped)
+  // The next start must look at the files of a failed log again, and must not take the list in memory for complete.
+  const isHealthy = [...stores.values()].every(({ failure }) => failure === undefined)
+  const isClean = clean && isSmall && isHealthy && [...recovering.streams.values()].every(({ dropped }) => dropped)
   for (const store of stores.values()) partitions.push(entryOf(store, isClean))
   // Streams that nobody has opened yet keep what is known of them.
   for (const [stream, recovered] of recovering.streams) partitions.push(entryOfRecovered(stream, recovered))
@@ -353,12 +364,18 @@ const entryOfRecovered = (stream: number, recovered: RecoveredStream): Partition
   epochs: recovered.epochs.toPairs()
 })
 
+/** If the last file is lost, the log must still end no earlier at the next start. */
+const settledOffsetOf = ({ segments, failure, index, logEndOffset }: PartitionStore): number => {
+  if (failure === undefined) return Math.max(segments.endOffset, 0)
+  return Math.max(segments.endOffset, index.size > 0 ? index.firstOffset : logEndOffset)
+}
+
 const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
   const entry = {
     stream: store.stream,
     logStartOffset: store.logStartOffset,
     highWatermark: store.notedHighWatermark,
-    settledOffset: Math.max(store.segments.endOffset, 0),
+    settledOffset: settledOffsetOf(store),
     cleanedOffset: store.cleanedOffset,
     deleteHorizonMillis: store.deleteHorizonMillis,
     promised: store.promised,

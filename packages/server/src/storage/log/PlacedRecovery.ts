@@ -6,7 +6,10 @@
  * may stand in the page cache only, so it is written again and synced, with the names, before anybody hears of it.
  */
 import { endOffset, sizeInBytes, verifyCrc } from "@chronik-effect/core/record/RecordBatch.ts"
+import { Effect, Queue } from "effect"
+import { supervise } from "../../actor/Supervisor.ts"
 import type { DiskFile } from "../../io/Disk.ts"
+import type { PartitionStore } from "./PartitionStore.ts"
 import { batchSizeAt, LOG_SUFFIX, segmentName } from "./SegmentFile.ts"
 import type { StoreContext } from "./SegmentsContext.ts"
 import type { RecoveredStream } from "./StreamRecovery.ts"
@@ -21,6 +24,27 @@ export interface PlacedWrite {
 }
 
 const PIECE_BYTES = 1 << 20
+const PROOF_DELAY_MS = 50
+
+/**
+ * A later block of the WAL proves that a large batch reached its file, so one is written even if the node goes idle. Without it a
+ * start would take damage for a torn write, and the replica would forget a batch that it has acknowledged.
+ */
+export const provePlaced = Effect.fnUntraced(function* (context: StoreContext) {
+  const placed = yield* Queue.sliding<PartitionStore>(1)
+  context.onPlaced = (store) => void Queue.offerUnsafe(placed, store)
+  const prove = Effect.gen(function* () {
+    const store = yield* Queue.take(placed)
+    yield* Effect.sleep(PROOF_DELAY_MS)
+    yield* context.wal.flushed
+    // If the WAL has no room, other blocks are about to be written.
+    if (!store.deleted) store.mark(0)
+  })
+  yield* supervise(
+    { name: "large batch proof", part: "log", waits: { queue: "a large batch" }, restart: "always" },
+    Effect.catchTag(Effect.forever(prove), "WalFailed", () => Effect.void)
+  )
+})
 
 /**
  * Takes out of the WAL's part what is in files. Answers whether something had to be cut: the WAL must then be told before anything

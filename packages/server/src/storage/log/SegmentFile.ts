@@ -11,7 +11,7 @@
 import { OffsetIndex } from "@chronik-effect/core/log/OffsetIndex.ts"
 import { TimeIndex } from "@chronik-effect/core/log/TimeIndex.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { DiskError, readWhole } from "../../io/Disk.ts"
+import { DiskError, type DiskOperation, readWhole } from "../../io/Disk.ts"
 import { StorageError, type StoreContext } from "./SegmentsContext.ts"
 
 export const LOG_SUFFIX = ".log"
@@ -308,7 +308,7 @@ export class SegmentFile {
   }
 
   damaged(what: string): StorageError {
-    return new StorageError({ path: this.logPath, reason: `${what}. The file is damaged; restore this replica` })
+    return new StorageError({ path: this.logPath, reason: `${what}. The file is damaged`, isDamage: true })
   }
 
   #loadIndexes(): void {
@@ -391,4 +391,9 @@ export const batchSizeAt = (bytes: Uint8Array, pos: number, expected: number, av
 
 /** A `StorageError` for whatever stopped work on `path`; defects stay what they are. */
 export const storageError = (path: string, error: unknown): unknown =>
-  error instanceof DiskError ? new StorageError({ path, reason: error.message }) : error
+  error instanceof DiskError ? new StorageError({ path, reason: error.message, isDamage: isUnreadable(error) }) : error
+
+const READS: ReadonlyArray<DiskOperation> = ["open", "read", "stat", "list"]
+const SHORTAGES = ["ENOMEM", "EMFILE", "ENFILE", "EAGAIN", "ENOSPC", "EDQUOT"]
+
+const isUnreadable = ({ operation, code }: DiskError): boolean => READS.includes(operation) && !SHORTAGES.includes(code)

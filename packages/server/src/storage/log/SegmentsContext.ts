@@ -20,13 +20,13 @@ import type { SegmentFileIndexes } from "./SegmentFileIndexes.ts"
 export class StorageError extends Data.TaggedError("StorageError")<{
   readonly path: string
   readonly reason: string
+  /** Stored bytes are missing, unreadable or wrong. Not set for what may pass, such as a lack of descriptors. */
+  readonly isDamage?: boolean
 }> {
   override get message() {
     return `The log at ${this.path} cannot be used: ${this.reason}`
   }
 }
-
-export const storageMessage = (path: string, reason: string): string => new StorageError({ path, reason }).message
 
 export interface StoreContext {
   readonly wal: Wal["Service"]
@@ -36,10 +36,16 @@ export interface StoreContext {
   readonly placedBytesMin: number
   /** Bytes that were, since the start. */
   placedBytes: number
+  /** A large batch was, just now. */
+  onPlaced: (store: PartitionStore) => void
   /** A large batch could not, for all that lies before it in the WAL. The settler listens. */
   onBacklog: (store: PartitionStore) => void
   readonly disk: Disk["Service"]
   readonly dataDirectory: string
+  /** Other nodes rely on where the logs here begin and end. */
+  readonly hasPeers: boolean
+  /** By stream: the files of a failed replica that was removed by the metadata entry that ends at `at`. */
+  readonly keptLogs: Map<number, { readonly path: string; readonly at: number }>
   /** `<data directory>/topics`. */
   readonly directory: string
   readonly handles: SegmentFileHandles

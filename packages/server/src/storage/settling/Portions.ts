@@ -142,6 +142,8 @@ const writePortion = Effect.fnUntraced(function* (parts: PortionParts, written: 
   // log when what followed them is in files only: the checkpoint says up to where files are right. Before any segment
   // goes: what follows a copy may lie in an older segment than the copy does.
   if (portion.hasCarried) parts.context.controlWritten(0)
+  // Only the checkpoint can now tell a start where the log ends if its last file is lost, and an election relies on that.
+  if (parts.context.hasPeers && store.index.size === 0) parts.context.controlWritten(0)
   return true
 })
 

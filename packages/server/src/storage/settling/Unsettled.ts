@@ -47,6 +47,7 @@ export class Unsettled {
       store.context.report(
         `${nameOf(store)} cannot be written to its files: ${reason} Its records stay in the write-ahead log, and all other partitions go on. Look at ${store.segments.directory}.`
       )
+      store.fail({ kind: "damaged", reason: `Cannot write to ${store.segments.directory}: ${reason}` })
     }
     let held = 0
     for (let i = 0; i < store.index.size; i++) held += store.index.length(i)

@@ -1,0 +1,117 @@
+/**
+ * The scrub: one fiber reads all segment files at a limited rate, so that damage is found while other copies exist.
+ *
+ * It reads as a consumer of old data does, with every check of `PartitionStoreRead`, and a read that finds damage fails the replica.
+ * A damaged log that passes is healthy again: retention may have deleted the damaged file. Records that are only in the WAL are not read.
+ */
+import { Context, Duration, Effect, Layer } from "effect"
+import { supervise } from "../../actor/Supervisor.ts"
+import { gapProblem, sizeOnDisk, sizeProblem } from "../log/FileCheck.ts"
+import type { PartitionStore } from "../log/PartitionStore.ts"
+import { PartitionStores } from "../log/PartitionStores.ts"
+import { storageError } from "../log/SegmentFile.ts"
+import { BUFFER_BYTES } from "../log/SegmentFileBuffers.ts"
+import { attempt } from "../settling/SettlerSync.ts"
+
+export interface ScrubSettings {
+  /** `log.scrub.bytes.per.second`; 0 turns the scrub off. */
+  readonly bytesPerSecond: number
+  /** `log.scrub.interval.ms`: the pause between two passes. */
+  readonly intervalMs: number
+}
+
+export interface ScrubStats {
+  bytesRead: number
+  passes: number
+  /** Of the pass that is running, or else of the last one. */
+  passBytes: number
+  passBytesDone: number
+}
+
+export class Scrub extends Context.Service<Scrub, { readonly stats: Readonly<ScrubStats> }>()("chronik/Scrub") {}
+
+/** The first pass begins so long after the start, and a changed setting takes effect within this time. */
+const CHECK_MS = 60_000
+/** What a small read counts against the rate: it costs a seek. */
+const READ_BYTES_MIN = 64 * 1024
+
+interface Scrubber {
+  readonly settings: () => ScrubSettings
+  readonly stats: ScrubStats
+}
+
+const pace = Effect.fnUntraced(function* ({ settings, stats }: Scrubber, bytes: number) {
+  stats.bytesRead += bytes
+  stats.passBytesDone += bytes
+  while (settings().bytesPerSecond === 0) yield* Effect.sleep(CHECK_MS)
+  yield* Effect.sleep(Duration.millis((Math.max(bytes, READ_BYTES_MIN) / settings().bytesPerSecond) * 1_000))
+})
+
+/** A sentence if the file that holds `offset` is missing or short. */
+const fileProblem = ({ segments, context }: PartitionStore, offset: number): string | undefined => {
+  const file = segments.find(offset)
+  return sizeProblem(file, sizeOnDisk(context, file.logPath))
+}
+
+/** Completes with a sentence if a file is missing or short, and fails if a read does. */
+const verify = Effect.fnUntraced(function* (scrubber: Scrubber, store: PartitionStore) {
+  const { segments, index } = store
+  const gap = gapProblem(segments, store.logStartOffset, index.size > 0 ? index.firstOffset : store.logEndOffset)
+  if (gap !== undefined) return gap
+  const passEnd = segments.endOffset
+  // The log may be truncated, compacted or deleted between two reads.
+  for (let offset = store.logStartOffset; offset < Math.min(passEnd, segments.endOffset); ) {
+    const problem = yield* attempt(() => fileProblem(store, offset))
+    if (problem !== undefined) return problem
+    const plan = { offset, endOffset: segments.endOffset, maxBytes: BUFFER_BYTES, minOneBatch: true, verifiesAll: true }
+    const read = yield* store.readCold(plan)
+    for (const lease of read.leases) lease.release()
+    yield* pace(scrubber, read.bytes)
+    offset = Math.max(read.nextOffset, store.logStartOffset)
+  }
+  return undefined
+})
+
+const scrub = (scrubber: Scrubber, store: PartitionStore): Effect.Effect<void> => {
+  const before = store.failure
+  return Effect.match(verify(scrubber, store), {
+    onSuccess: (problem) => {
+      if (problem !== undefined) store.fail({ kind: "damaged", reason: problem })
+      else if (before?.kind === "damaged" && store.failure === before) store.repaired()
+    },
+    // Any other error is temporary, such as a truncation during the read: the next pass tries again.
+    onFailure: (error) => store.failIfDamaged(storageError(store.segments.directory, error))
+  })
+}
+
+const make = Effect.fnUntraced(function* (settings: () => ScrubSettings) {
+  const stores = yield* PartitionStores
+  const stats: ScrubStats = { bytesRead: 0, passes: 0, passBytes: 0, passBytesDone: 0 }
+  const pass = Effect.gen(function* () {
+    // Failed logs go first: an operator who has restored a file waits for the result.
+    const all = [...stores.all()].sort((a, b) => Number(b.failure !== undefined) - Number(a.failure !== undefined))
+    stats.passBytes = all.reduce((bytes, store) => bytes + store.segments.bytes, 0)
+    stats.passBytesDone = 0
+    for (const store of all) if (!store.deleted) yield* scrub({ settings, stats }, store)
+    stats.passBytesDone = stats.passBytes
+    stats.passes++
+  })
+  yield* supervise(
+    { name: "scrub", part: "log", waits: { time: "its next read" }, restart: "always" },
+    Effect.gen(function* () {
+      let pausedMs = Number.POSITIVE_INFINITY
+      while (true) {
+        const stepMs = Math.min(CHECK_MS, settings().intervalMs)
+        yield* Effect.sleep(stepMs)
+        pausedMs += stepMs
+        if (settings().bytesPerSecond === 0 || pausedMs < settings().intervalMs) continue
+        yield* pass
+        pausedMs = 0
+      }
+    })
+  )
+  return Scrub.of({ stats })
+})
+
+export const layer = (settings: () => ScrubSettings): Layer.Layer<Scrub, never, PartitionStores> =>
+  Layer.effect(Scrub, make(settings))

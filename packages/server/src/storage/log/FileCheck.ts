@@ -1,0 +1,77 @@
+/** Whether the segment files of a log exist and are as long as expected. It verifies no checksum: reads and the scrub do that. */
+import { OFFSET_ENTRY_BYTES, OffsetIndex } from "@chronik-effect/core/log/OffsetIndex.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { INDEX_SUFFIX, type Landing, type SegmentFile } from "./SegmentFile.ts"
+import type { Segments } from "./Segments.ts"
+import type { StoreContext } from "./SegmentsContext.ts"
+
+/** Undefined: there is no such file. It opens the file by name, because a cached descriptor outlives a deletion. Throws `DiskError`. */
+export const sizeOnDisk = ({ disk }: StoreContext, path: string): number | undefined => {
+  if (!disk.exists(path)) return undefined
+  const file = disk.open(path, "read")
+  try {
+    return file.size()
+  } finally {
+    file.close()
+  }
+}
+
+/** A sentence if `size`, the result of `sizeOnDisk`, is too small. */
+export const sizeProblem = (file: SegmentFile, size: number | undefined): string | undefined => {
+  if (size === undefined) return `The file ${file.logPath} is missing.`
+  return size < file.size ? `The file ${file.logPath} has ${size} bytes instead of ${file.size}.` : undefined
+}
+
+/** A sentence about the first offsets of [`startOffset`, `endOffset`) that no file claims to hold. */
+export const gapProblem = (
+  { files, directory }: Segments,
+  startOffset: number,
+  endOffset: number
+): string | undefined => {
+  let next = startOffset
+  for (const file of files) {
+    if (file.baseOffset > next) return missingOffsets(directory, next, file.baseOffset)
+    next = Math.max(next, file.endOffset)
+  }
+  return next < endOffset ? missingOffsets(directory, next, endOffset) : undefined
+}
+
+const missingOffsets = (directory: string, from: number, to: number): string =>
+  `Offsets ${from} to ${to - 1} are missing from the files in ${directory}.`
+
+/**
+ * After a crash no list of sizes exists, so a file must end where the next one begins. That reveals a short file, and a missing one
+ * behind it. The full index is loaded only if its last entry leads nowhere. Throws `StorageError`, `DiskError`.
+ */
+export const endProblem = (file: SegmentFile): string | undefined => {
+  const endFrom = (landing: Landing): number => {
+    let end = file.baseOffset
+    file.scan(landing, (bytes, pos) => {
+      end = RecordBatch.endOffset(bytes, pos)
+      return end < file.endOffset
+    })
+    return end
+  }
+  if (endFrom(lastLanding(file)) >= file.endOffset) return undefined
+  const end = endFrom(file.landing(file.endOffset - 1))
+  return end >= file.endOffset
+    ? undefined
+    : `Offsets ${end} to ${file.endOffset - 1} are missing behind ${file.logPath}.`
+}
+
+const lastLanding = ({ context, path, baseOffset }: SegmentFile): Landing => {
+  const start = { position: 0, baseOffset, lastOffset: -1 }
+  const entries = Math.floor((sizeOnDisk(context, path + INDEX_SUFFIX) ?? 0) / OFFSET_ENTRY_BYTES)
+  if (entries === 0) return start
+  const entry = new Uint8Array(OFFSET_ENTRY_BYTES)
+  const file = context.disk.open(path + INDEX_SUFFIX, "read")
+  try {
+    file.read(entry, 0, entry.length, (entries - 1) * OFFSET_ENTRY_BYTES)
+  } finally {
+    file.close()
+  }
+  const index = new OffsetIndex(baseOffset, entry)
+  return index.position(0) <= 0
+    ? start
+    : { position: index.position(0), baseOffset: -1, lastOffset: index.lastOffset(0) }
+}

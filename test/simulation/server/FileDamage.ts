@@ -1,0 +1,33 @@
+/** What can happen to a segment file of a simulated node, whether the node runs or not. The change is durable at once. */
+import type { Disk } from "@chronik-effect/server/io/Disk.ts"
+import type { ServerNode } from "./ServerNode.ts"
+
+const onDisk = ({ disk }: ServerNode, change: (service: Disk["Service"]) => void): void => {
+  const { refuse } = disk
+  disk.refuse = () => undefined
+  change(disk.service)
+  disk.refuse = refuse
+}
+
+export const flipBit = (node: ServerNode, path: string, position: number, bit = 0): void =>
+  onDisk(node, (disk) => {
+    const file = disk.open(path, "write")
+    const byte = new Uint8Array(1)
+    file.read(byte, 0, 1, position)
+    byte[0]! ^= 1 << bit
+    file.write(byte, 0, 1, position)
+    file.datasyncNow()
+  })
+
+export const shortenFile = (node: ServerNode, path: string, length: number): void =>
+  onDisk(node, (disk) => {
+    const file = disk.open(path, "write")
+    file.truncate(length)
+    file.datasyncNow()
+  })
+
+export const deleteFile = (node: ServerNode, path: string): void =>
+  onDisk(node, (disk) => {
+    disk.remove(path)
+    disk.syncDirectory(path.slice(0, path.lastIndexOf("/")))
+  })

@@ -1,0 +1,324 @@
+/** Replicas whose files are damaged or whose code throws: who leads afterwards, what readers get, and what stays on disk. */
+import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
+import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
+import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import { Scrub } from "@chronik-effect/server/storage/cleaning/Scrub.ts"
+import { Context, Effect } from "effect"
+import { deleteFile, flipBit, shortenFile } from "../FileDamage.ts"
+import { imageAt } from "../ServerWiping.ts"
+import type { Play, Scene } from "./Scene.ts"
+
+const TOPIC = "t"
+const RECORDS = 8
+/** Each record is a batch that goes straight into a file, and two of them fill one. */
+const VALUE_BYTES = 20_000
+const CONFIGS = new Map([
+  ["segment.ms", "30"],
+  ["retention.ms", "-1"]
+])
+const WRITES_RESUME_MS = 5_000
+const SCRUBBING = { "log.scrub.interval.ms": "300" }
+
+const valueAt = (offset: number) => new Uint8Array(VALUE_BYTES).fill(offset + 1)
+
+const send = (scene: Scene, offset: number, topic = TOPIC) =>
+  Effect.flatMap(scene.kafka, (kafka) =>
+    Effect.flatMap(makeProducer(kafka, { idempotent: true }), (producer) =>
+      producer.send(topic, 0, [{ value: valueAt(offset), timestamp: 1_000 + offset * 20 }])
+    )
+  )
+
+/** The first of `replicas` leads. Returns the paths of the segment files, which are the same on every node. */
+const fill = (scene: Scene, replicas: ReadonlyArray<number>): ReadonlyArray<string> => {
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, assignments: [replicas], configs: CONFIGS }))
+  for (let offset = 0; offset < RECORDS; offset++) scene.finish(`record ${offset}`, send(scene, offset))
+  scene.pass(100)
+  const paths = scene.partition(replicas[0]!, TOPIC)!.store.segments.files.map((file) => file.logPath)
+  scene.must(`the records fill 4 files, not ${paths.length}`, paths.length === 4)
+  return paths
+}
+
+const placed = (scene: Scene) =>
+  imageAt(scene.cluster.nodes.find(({ services }) => services !== undefined)!)!.topic(TOPIC)!.partitions[0]!
+
+const problemsOf = (scene: Scene, node: number): string =>
+  Context.get(scene.cluster.node(node).services!, NodeHealth)
+    .all.filter(({ kind }) => kind === "replica-failed")
+    .map(({ topic, partition, message }) => `${topic}-${partition}: ${message}`)
+    .join("\n")
+
+const keptOn = (scene: Scene, node: number): ReadonlyArray<string> =>
+  scene.cluster
+    .node(node)
+    .disk.service.list("/data/topics")
+    .filter((name) => name.endsWith(".damaged"))
+
+const mustRead = (scene: Scene, from: number, to: number): void => {
+  const records = scene.ask("the records", (kafka) => readPartition(kafka, TOPIC, 0, from, to))
+  const isRight = records.every(({ offset, value }) => Buffer.from(value!).equals(valueAt(offset)))
+  scene.must(`a reader gets offsets ${from} to ${to - 1} unchanged`, isRight && records.length === to - from)
+}
+
+const mustFail = (scene: Scene, node: number): void =>
+  scene.until(`node ${node} reports its replica`, () => problemsOf(scene, node).startsWith(`${TOPIC}-0: `))
+
+/** The nodes have a new log, count again, and keep nothing of the old one. */
+const mustHeal = (scene: Scene, nodes: ReadonlyArray<number>, replicas: number, end = RECORDS): void => {
+  const isWhole = (node: number) =>
+    (scene.partition(node, TOPIC)?.store.hostedAt ?? 0) > 0 && problemsOf(scene, node) === ""
+  const isSettled = () => placed(scene).isr.length === replicas && placed(scene).target.length === 0
+  scene.until("the replicas are whole again", () => nodes.every(isWhole) && isSettled(), 20_000)
+  for (const node of nodes) scene.must("the damaged files are deleted", keptOn(scene, node).length === 0)
+  for (const node of placed(scene).replicas) {
+    scene.must(`node ${node} has the log from its start`, scene.partition(node, TOPIC)!.logStartOffset === 0)
+  }
+  mustRead(scene, 0, end)
+}
+
+const restart = (scene: Scene, id: number, how: "stop" | "crash", meanwhile: () => void = () => {}): void => {
+  const node = scene.cluster.node(id)
+  let isDown = how === "crash"
+  if (!isDown) node.stop(() => (isDown = true))
+  scene.until("it stops", () => isDown)
+  node.crash("killed")
+  meanwhile()
+  node.start()
+  scene.until("it serves again", () => node.services !== undefined)
+}
+
+const readerFindsIt = (scene: Scene): void => {
+  const paths = fill(scene, [1, 2, 3])
+  const leader = scene.cluster.node(1)
+  flipBit(leader, paths[1]!, 1_000)
+  // The file is no longer recent.
+  for (const file of scene.partition(1, TOPIC)!.store.segments.files) file.settledMark = -1
+  const reading = scene.start(Effect.flatMap(scene.kafka, (kafka) => readPartition(kafka, TOPIC, 0, 0, RECORDS)))
+  mustFail(scene, 1)
+  const sinceMs = scene.kernel.nowMs()
+  scene.until("the files are moved aside", () => keptOn(scene, 1).length === 1)
+  scene.must("another replica leads", placed(scene).leader !== 1)
+  scene.finish("a write", send(scene, RECORDS))
+  scene.must("writes resume in time", scene.kernel.nowMs() - sinceMs < WRITES_RESUME_MS)
+  scene.must("the reader finishes", scene.ended("the read", reading)._tag === "Success")
+  mustHeal(scene, [1], 3, RECORDS + 1)
+}
+
+const scrubFindsIt =
+  (replicas: ReadonlyArray<number>, damaged: ReadonlyArray<number>) =>
+  (scene: Scene): void => {
+    const paths = fill(scene, replicas)
+    for (const node of damaged) flipBit(scene.cluster.node(node), paths[node]!, 1_000)
+    mustHeal(scene, damaged, replicas.length)
+    const { stats } = Context.getUnsafe(scene.cluster.node(1).services!, Scrub)
+    scene.must("the scrub counts its progress", stats.passes > 0 && stats.bytesRead > 0)
+  }
+
+const startFindsIt =
+  (how: "stop" | "crash") =>
+  (scene: Scene): void => {
+    const paths = fill(scene, [1, 2, 3])
+    const node = scene.cluster.node(3)
+    const harms = [
+      ...[0, 1, 3].map((file) => () => deleteFile(node, paths[file]!)),
+      ...[1, 3].map((file) => () => shortenFile(node, paths[file]!, VALUE_BYTES + 500))
+    ]
+    for (const harm of harms) {
+      const { store } = scene.partition(3, TOPIC)!
+      scene.must(
+        "its files are those of the leader",
+        store.segments.files.map(({ logPath }) => logPath).join() === paths.join()
+      )
+      restart(scene, 3, how, harm)
+      scene.until("it is copied again", () => (scene.partition(3, TOPIC)?.store.hostedAt ?? 0) > store.hostedAt)
+      mustHeal(scene, [3], 3)
+    }
+  }
+
+/** Node 3 is away, so node 2 alone holds what the leader has committed, and it loses the end of that. */
+const neverAnswersLess = (scene: Scene): void => {
+  const paths = fill(scene, [1, 2, 3])
+  scene.cluster.node(3).crash("killed")
+  for (const offset of [RECORDS, RECORDS + 1]) scene.finish("a write", send(scene, offset))
+  scene.pass(100)
+  const last = scene.partition(2, TOPIC)!.store.segments.files.at(-1)!.logPath
+  scene.must("these records have a file of their own", !paths.includes(last))
+  restart(scene, 2, "crash", () => deleteFile(scene.cluster.node(2), last))
+  for (const how of ["stop", "crash"] as const) {
+    restart(scene, 2, how)
+    mustFail(scene, 2)
+    scene.must("its log ends where it did", scene.partition(2, TOPIC)!.logEndOffset === RECORDS + 2)
+  }
+  scene.cluster.node(3).start()
+  mustHeal(scene, [2], 3, RECORDS + 2)
+}
+
+const incompleteStaysSilent = (scene: Scene): void => {
+  fill(scene, [1, 2, 3])
+  scene.cluster.node(1).crash("killed")
+  scene.leaderOf(TOPIC)
+  const { store } = scene.partition(2, TOPIC)!
+  scene.cluster.node(2).process!.call(() => store.fail({ kind: "incomplete", reason: "It went back in time." }))
+  restart(scene, 2, "crash")
+  restart(scene, 3, "crash")
+  scene.pass(3_000)
+  scene.must("one healthy replica of three elects no leader", !scene.partition(3, TOPIC)!.leads)
+  const { hosting } = Context.get(scene.cluster.node(2).services!, Partitions).replication!
+  scene.must("it answers no promise", !hosting.promise(store.identity.topicId, 0, 1_000, () => {}))
+  scene.cluster.node(1).start()
+  mustHeal(scene, [2], 3)
+}
+
+const keptUntilCopied = (scene: Scene): void => {
+  const paths = fill(scene, [1, 2, 3])
+  const leader = scene.cluster.node(1)
+  const { refuse } = leader.disk
+  flipBit(scene.cluster.node(2), paths[0]!, 1_000)
+  leader.disk.refuse = (operation, path) =>
+    operation === "read" && path === paths[3] ? "ENOMEM" : refuse(operation, path)
+  scene.until("the files are moved aside", () => keptOn(scene, 2).length === 1)
+  for (const how of ["crash", "stop"] as const) {
+    restart(scene, 2, how)
+    scene.pass(1_000)
+    const [kept] = keptOn(scene, 2)
+    const files = scene.cluster.node(2).disk.service.list(`/data/topics/${kept}`)
+    scene.must("they are kept while the copy is incomplete", files.filter((name) => name.endsWith(".log")).length === 4)
+    scene.must("the problem names them", problemsOf(scene, 2).includes(kept!))
+  }
+  leader.disk.refuse = refuse
+  mustHeal(scene, [2], 3)
+}
+
+/** The controller that heard of the damage dies before it can act, because a replica is away. */
+const newControllerHears = (scene: Scene): void => {
+  const { controller } = scene
+  const [leader, damaged, away] = scene.othersThan(controller) as [number, number, number]
+  const paths = fill(scene, [leader, damaged, away])
+  scene.cluster.node(away).crash("killed")
+  scene.until("it is out of sync", () => placed(scene).isr.length === 2)
+  flipBit(scene.cluster.node(damaged), paths[0]!, 1_000)
+  scene.until("the damaged replica leaves the in-sync set", () => placed(scene).isr.join() === `${leader}`)
+  scene.finish("a write that needs the damaged replica", send(scene, RECORDS))
+  scene.must("it still counts", placed(scene).replicas.includes(damaged) && keptOn(scene, damaged).length === 0)
+  scene.cluster.node(controller).crash("killed")
+  scene.cluster.node(away).start()
+  mustHeal(scene, [damaged], 3, RECORDS + 1)
+}
+
+/** Without a controller nothing replaces it, so its silence can be seen. */
+const stopsAcknowledging = (scene: Scene): void => {
+  const { controller } = scene
+  const [leader, damaged, healthy] = scene.othersThan(controller) as [number, number, number]
+  fill(scene, [leader, damaged, healthy])
+  scene.part(damaged, [controller])
+  const { store } = scene.partition(damaged, TOPIC)!
+  scene.cluster.node(damaged).process!.call(() => store.fail({ kind: "damaged", reason: "A bit has flipped." }))
+  scene.finish("a write", send(scene, RECORDS))
+  scene.pass(50)
+  scene.must("the record has reached it", store.logEndOffset === RECORDS + 1)
+  scene.must("it does not acknowledge it", scene.partition(leader, TOPIC)!.heldBy(damaged) === RECORDS)
+}
+
+const lastCopies =
+  (replicas: ReadonlyArray<number>) =>
+  (scene: Scene): void => {
+    const paths = fill(scene, replicas)
+    // All at once, and before any scrub: otherwise the first to be found is replaced.
+    for (const node of replicas) {
+      flipBit(scene.cluster.node(node), paths[node]!, 1_000)
+      const { store } = scene.partition(node, TOPIC)!
+      scene.cluster.node(node).process!.call(() => store.fail({ kind: "damaged", reason: "A bit has flipped." }))
+    }
+    restart(scene, 1, "crash")
+    scene.pass(3_000)
+    for (const node of replicas) {
+      mustFail(scene, node)
+      scene.must("no file is moved", paths.every(scene.cluster.node(node).disk.service.exists))
+    }
+    scene.finish("a write", send(scene, RECORDS))
+    mustRead(scene, 0, 2)
+    mustRead(scene, 6, RECORDS + 1)
+    // An operator restores the files.
+    for (const node of replicas) flipBit(scene.cluster.node(node), paths[node]!, 1_000)
+    const isHealthy = () => replicas.every((node) => problemsOf(scene, node) === "")
+    scene.until("the scrub ends the problem", () => isHealthy() && placed(scene).isr.length === replicas.length)
+    mustRead(scene, 0, RECORDS + 1)
+  }
+
+const INPUTS = {
+  "an append": "append",
+  "an fsync": "durable",
+  "a message": "receive",
+  "a send": "planSend",
+  "a timer": "tick"
+} as const
+
+const throwsIn =
+  (method: (typeof INPUTS)[keyof typeof INPUTS], replicas = [1, 2, 3]) =>
+  (scene: Scene): void => {
+    fill(scene, replicas)
+    scene.ask("another topic", (kafka) => createTopic(kafka, { name: "other", assignments: [replicas] }))
+    const node = scene.cluster.node(1)
+    const { topicId } = scene.partition(1, TOPIC)!
+    const { replica } = Context.get(node.services!, Partitions).replication!.hosting.get(topicId, 0)!
+    replica[method] = () => {
+      throw new Error("planted")
+    }
+    scene.start(send(scene, RECORDS))
+    mustFail(scene, 1)
+    scene.must("the problem says why", problemsOf(scene, 1).includes("planted"))
+    scene.must("the replica has stopped", replica.role === "none")
+    const sinceMs = scene.kernel.nowMs()
+    scene.leaderOf(TOPIC, 0, 1)
+    scene.finish("a write", send(scene, RECORDS))
+    scene.must("writes resume in time", scene.kernel.nowMs() - sinceMs < WRITES_RESUME_MS)
+    mustHeal(scene, [1], replicas.length)
+    scene.finish("a write to the other topic", send(scene, 0, "other"))
+    scene.must("the node lives and leads the other topic", node.lives === 1 && scene.leaderOf("other") === 1)
+  }
+
+/** The leader trusts what it has just written, but not when it sends it to a follower that was away. */
+const neverCopied = (scene: Scene): void => {
+  scene.cluster.node(3).crash("killed")
+  const paths = fill(scene, [1, 2, 3])
+  flipBit(scene.cluster.node(1), paths[1]!, 1_000)
+  scene.cluster.node(3).start()
+  scene.until("it serves again", () => scene.cluster.serves)
+  mustHeal(scene, [1], 3)
+  scene.must("the follower has seen no damaged batch", scene.cluster.node(3).errors.length === 0)
+}
+
+const three = (name: string, play: Play["play"], broker: Play["broker"] = {}): Play => ({
+  name,
+  nodes: 3,
+  broker,
+  play
+})
+
+export const DAMAGE_SCENES: ReadonlyArray<Play> = [
+  three("a leader whose file is damaged gives way, and a reader gets every record", readerFindsIt),
+  three("the scrub finds a damaged follower", scrubFindsIt([1, 2, 3], [2]), SCRUBBING),
+  three("a damaged leader of two replicas hands over", scrubFindsIt([1, 2], [1]), SCRUBBING),
+  three("two damaged replicas of three are copied again in turn", scrubFindsIt([1, 2, 3], [1, 2]), SCRUBBING),
+  three("a start after a stop finds missing and short files", startFindsIt("stop")),
+  three("a start after a crash finds missing and short files", startFindsIt("crash")),
+  three("a replica that has lost its last file keeps its position", neverAnswersLess),
+  three("a replica with an incomplete log answers no promise, also after a restart", incompleteStaysSilent),
+  three("damaged files are kept until the copy is complete", keptUntilCopied, SCRUBBING),
+  three("damage is not sent to a follower", neverCopied),
+  {
+    name: "a new controller replaces a replica that was needed before",
+    nodes: 5,
+    broker: SCRUBBING,
+    play: newControllerHears
+  },
+  { name: "a damaged replica that is not needed acknowledges nothing", nodes: 4, play: stopsAcknowledging },
+  three("two replicas that are damaged in different places both stay", lastCopies([1, 2]), SCRUBBING),
+  three("the only replica keeps serving what is readable", lastCopies([1]), SCRUBBING),
+  { name: "a single node keeps serving what is readable", nodes: 1, broker: SCRUBBING, play: lastCopies([1]) },
+  ...Object.entries(INPUTS).map(([input, method]) =>
+    three(`an exception during ${input} fails that replica only`, throwsIn(method))
+  ),
+  three("the other one of two replicas takes over from a broken leader", throwsIn("durable", [1, 2]))
+]
