@@ -266,13 +266,15 @@ const groundOf = (config: NodeConfigShape): Ground => {
 const layerAdminPort = ({ admin }: NodeConfigShape, door: Door) =>
   AdminPort.layer(async () => {
     const { makeAdminServer } = await import("./admin/AdminServer.ts")
-    return makeAdminServer(typeof admin === "object" ? admin.key : undefined, door)
+    return makeAdminServer(typeof admin === "object" ? admin : {}, door)
   })
 
 /** Operators may look in as soon as clients are served, until the node stops. */
 const layerOpenDoor = (door: Door) =>
   Layer.effectDiscard(
     Effect.gen(function* () {
+      const { admin } = yield* NodeConfig
+      if (typeof admin === "object") admin.generated?.onServing()
       door.node = yield* Effect.context<NodeServices>()
       yield* Effect.addFinalizer(() =>
         Effect.sync(() => {

@@ -9,13 +9,14 @@
  * It speaks the port's plain JSON by `fetch`, has no dependency, and holds nothing that would have to be closed.
  */
 import type { AdminApi, AdminErrorTag } from "./AdminApi.ts"
+import { findLocalKey } from "./LocalKey.ts"
 
 export type * from "./AdminApi.ts"
 
 export interface AdminOptions {
   /** `host:port`, or a URL where a proxy stands before the port. Default: the variable CHRONIK_ADMIN, or `127.0.0.1:9094`. */
   readonly address?: string | undefined
-  /** What is in the node's `--admin-key-file`. Default: the variable CHRONIK_ADMIN_KEY. */
+  /** The node's admin key. Default: the variable CHRONIK_ADMIN_KEY, or the generated key of a local node of the same user. */
   readonly key?: string | undefined
   /** For calls, not for streams. Default 30,000. */
   readonly timeoutMs?: number | undefined
@@ -99,11 +100,18 @@ const urlOf = ({ address = variable("CHRONIK_ADMIN") ?? DEFAULT_ADDRESS }: Admin
 const ask = async (options: AdminOptions, tag: string, asked: object, signal: AbortSignal): Promise<Response> => {
   const url = urlOf(options)
   const headers: Record<string, string> = { "content-type": "application/json" }
-  const key = options.key ?? variable("CHRONIK_ADMIN_KEY")
+  const given = options.key ?? variable("CHRONIK_ADMIN_KEY")
+  const local = given === undefined ? await findLocalKey(url, signal) : undefined
+  const key = given ?? local?.key
   if (key !== undefined) headers.authorization = `Bearer ${key.trim()}`
   let response: Response
   try {
-    response = await fetch(`${url}/api/${tag}`, { method: "POST", headers, body: JSON.stringify(asked), signal })
+    response = await fetch(`${local?.url ?? url}/api/${tag}`, {
+      method: "POST",
+      headers,
+      body: JSON.stringify(asked),
+      signal
+    })
   } catch (cause) {
     throw unreachable(url, cause)
   }

@@ -4,9 +4,9 @@
  * The server is imported here and nowhere else in the command line. It deliberately decides nothing about the node: what is
  * recovered, listened on and supervised is the server's.
  */
-import { readFileSync } from "node:fs"
+import { constants, readFileSync, statSync } from "node:fs"
 import { flushCompileCache } from "node:module"
-import { resolve } from "node:path"
+import { join, resolve } from "node:path"
 import { DEFAULT_ADMIN, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { RunningNode, StartReport } from "@chronik-effect/server/observe/StartReport.ts"
 import type { Parsed } from "../args/Command.ts"
@@ -15,9 +15,11 @@ import { devLink } from "../dev/DevLink.ts"
 import { renderBanner } from "../render/banner.ts"
 import { type ProcessEvent, renderEvent } from "../render/event.ts"
 import { paintFor } from "../render/paint.ts"
+import { restrictsClients } from "../settings/Protection.ts"
 import { settle } from "../settings/Sources.ts"
 import { VERSION } from "../Version.ts"
 import { explainStart } from "./Explain.ts"
+import { generateKeys } from "./GeneratedKeys.ts"
 import { removeReadyFile, writeReadyFile } from "./ReadyFile.ts"
 import { watchStarter } from "./Starter.ts"
 
@@ -35,21 +37,31 @@ export async function serve(parsed: Parsed): Promise<number> {
     env: process.env,
     readFile: (path) => readFileSync(path)
   })
+  const warn = (message: string) => tell(values, { message: "warning", level: "WARN", sentence: `warning: ${message}` })
+  const dataDir = resolve(values.dataDir)
+  const { admin = DEFAULT_ADMIN } = values
+  const needsKeys = admin !== "off" && admin.key === undefined && restrictsClients(values)
+  const generated = needsKeys ? generateKeys(values.durability === "ephemeral" ? undefined : dataDir, warn) : undefined
+  if (generated !== undefined) process.once("exit", generated.remove)
   const config: NodeConfigValues = {
-    admin: DEFAULT_ADMIN,
     ...values,
-    dataDir: resolve(values.dataDir),
+    admin: needsKeys ? { ...admin, generated } : admin,
+    dataDir,
     dev: devLink()
   }
-  for (const message of warnings) {
-    tell(config, { message: "warning", level: "WARN", sentence: `warning: ${message}` })
-  }
+  for (const message of warnings) warn(message)
   const signals = listenToSignals(config)
   const readyFile = parsed.flags.get("ready-file")?.[0]
   removeReadyFile(readyFile)
   const node = await start(config)
   writeReadyFile(readyFile, node.bootstrap)
-  announce(config, { ...node.report, version: VERSION })
+  const { report } = node
+  if (restrictsClients(values) && report.dataDir !== undefined) warnIfReadable(report.dataDir, warn)
+  announce(config, {
+    ...report,
+    admin: report.admin && { ...report.admin, keyFile: generated?.file() },
+    version: VERSION
+  })
   // Now, not at the exit: a process that is killed would never leave its compiled code for the next start.
   flushCompileCache()
   process.emit("chronik-effect:ready")
@@ -58,6 +70,13 @@ export async function serve(parsed: Parsed): Promise<number> {
   } finally {
     removeReadyFile(readyFile)
   }
+}
+
+/** A directory made by an older release keeps its permissions. Its log holds records and SCRAM keys. */
+function warnIfReadable(dataDir: string, warn: (message: string) => void): void {
+  const isOpen = (path: string) => (statSync(path).mode & constants.S_IXOTH) !== 0
+  if (process.platform === "win32" || !isOpen(dataDir) || !isOpen(join(dataDir, "wal"))) return
+  warn(`Every user of this machine can read the records and credentials in ${dataDir}. Run: chmod o-rwx ${dataDir}`)
 }
 
 const tell = (config: NodeConfigValues, event: ProcessEvent): void => {

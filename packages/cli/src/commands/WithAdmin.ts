@@ -50,7 +50,9 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
   }
   const key = keyOf(parsed)
   trust(textOf(parsed, "tls-ca", "CHRONIK_TLS_CA"))
-  const at = (other: string) => connectAdmin({ address: other, key })
+  // If the user asks for TLS, the key does not go to the other nodes in clear text either.
+  const scheme = address.startsWith("https://") ? "https://" : ""
+  const at = (other: string) => connectAdmin({ address: other.includes("://") ? other : scheme + other, key })
   // `events | head` ends in order.
   process.stdout.on("error", () => process.exit(0))
   try {

@@ -39,8 +39,9 @@ function recovered(report: StartReport): string {
   return `${what} after a crash: ${frames}${torn}`
 }
 
-function admin({ host, port, insteadOf }: NonNullable<StartReport["admin"]>): string {
-  return `${address(host, port)}${insteadOf === undefined ? "" : `, since another process has ${insteadOf}`}`
+function admin({ host, port, insteadOf, keyFile }: NonNullable<StartReport["admin"]>): string {
+  const moved = insteadOf === undefined ? "" : `, since another process has ${insteadOf}`
+  return `${address(host, port)}${moved}${keyFile === undefined ? "" : `, key in ${keyFile}`}`
 }
 
 /** One listener as it always was; of several each with its name. */

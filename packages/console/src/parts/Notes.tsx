@@ -33,7 +33,7 @@ export function KeyForm({ message, onKey }: KeyFormProps) {
       <p class="soft">
         {message.startsWith("This is not")
           ? message
-          : "This node answers to those who have its key. It stays in this tab only."}
+          : "Enter the key from admin.key in the node's data directory, or from its --admin-key-file. It stays in this tab only."}
       </p>
       <div class="line">
         <input

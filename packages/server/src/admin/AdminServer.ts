@@ -15,9 +15,9 @@ import { NodeHealth } from "../observe/NodeHealth.ts"
 import { type AdminCalls, makeAdminCalls } from "./AdminCalls.ts"
 import type { HandlerServices } from "./AdminHandlers.ts"
 import { type Fault, fault, refuse, reply } from "./Answers.ts"
-import { type Guard, makeGuard } from "./Guard.ts"
+import { type AdminKeys, type Exposure, type Guard, makeGuard } from "./Guard.ts"
 import { callOverJson, listCalls } from "./JsonCalls.ts"
-import { type RouteServices, routeOf, routePaths } from "./Routes.ts"
+import { type Route, type RouteServices, routeOf, routePaths } from "./Routes.ts"
 import { callOverRpc } from "./RpcCalls.ts"
 
 export type NodeServices = HandlerServices | RouteServices | Scope.Scope
@@ -34,15 +34,15 @@ interface Inside {
 
 const STARTING = "The node does not serve yet, or no longer. Ask again in a moment."
 
-export const makeAdminServer = (key: Uint8Array | undefined, door: Door): ((exchange: HttpExchange) => void) => {
-  const guard = makeGuard(key)
+export const makeAdminServer = (keys: AdminKeys, door: Door): ((exchange: HttpExchange) => void) => {
+  const guard = makeGuard(keys)
   let inside: Inside | undefined
   const enter = (node: Context.Context<NodeServices>): Inside => {
     if (inside?.node !== node) inside = { node, calls: Effect.runPromiseWith(node)(makeAdminCalls) }
     return inside
   }
   return (exchange) => {
-    const answered = answer(exchange, guard, door, enter).pipe(
+    const answered = answer(exchange, guard, keys, door, enter).pipe(
       Effect.catchCause((cause) =>
         Cause.hasInterruptsOnly(cause)
           ? Effect.void
@@ -60,9 +60,15 @@ export const makeAdminServer = (key: Uint8Array | undefined, door: Door): ((exch
 /** Told to whoever asks, key or not: supervisors of processes have none. */
 const PROBES: ReadonlyArray<string> = ["/health", "/ready"]
 
+const exposureOf = (path: string, route: Route | undefined): Exposure => {
+  if (PROBES.includes(path) || route?.isPublic === true) return "public"
+  return path === "/metrics" ? "metrics" : "private"
+}
+
 const answer = (
   exchange: HttpExchange,
   guard: Guard,
+  { generated }: AdminKeys,
   door: Door,
   enter: (node: Context.Context<NodeServices>) => Inside
 ): Effect.Effect<void> =>
@@ -70,10 +76,10 @@ const answer = (
     const { headers } = exchange
     const path = pathOf(exchange.url)
     const route = routeOf(path)
-    const refusal = guard(headers, !PROBES.includes(path) && route?.isPublic !== true)
+    const refusal = guard(headers, exposureOf(path, route))
     if (refusal !== undefined) return refused(exchange, refusal)
     const { node } = door
-    if (path === "/health") return reply(exchange, 200, { status: "up" })
+    if (path === "/health") return reply(exchange, 200, { status: "up", proof: generated?.prove(headers) })
     if (path === "/ready") return readiness(exchange, node)
     if (node === undefined) return refused(exchange, fault(503, "Unavailable", STARTING))
     if (route !== undefined) return Effect.provideContext(route.answer(exchange), node)

@@ -3,8 +3,10 @@
  *
  * A web page of another origin must not steer a broker through its reader's browser: such requests carry an `Origin`, a
  * `Sec-Fetch-Site` or, when a foreign name was made to point at this machine, a `Host` that is not ours. Where a key is set, it is
- * asked for; without one the port listens on the loopback interface only, which the command line sees to.
+ * asked for; without one the port listens on the loopback interface only, which the command line sees to. That includes a port
+ * with generated keys.
  */
+import type { AdminSetting } from "../config/NodeConfig.ts"
 import { keyedHash, nonce, sameHash } from "../io/Secret.ts"
 
 export interface Refusal {
@@ -37,30 +39,39 @@ const foreignPage = (headers: Headers, isPublic: boolean): Refusal | undefined =
   return undefined
 }
 
-export type Guard = (headers: Headers, needsKey: boolean) => Refusal | undefined
+/** `metrics` need a key only if the operator has set one, so a generated key does not stop a local Prometheus. */
+export type Exposure = "public" | "metrics" | "private"
 
-export const makeGuard = (key: Uint8Array | undefined): Guard => {
+export type Guard = (headers: Headers, exposure: Exposure) => Refusal | undefined
+
+export type AdminKeys = Pick<AdminSetting, "key" | "generated">
+
+export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
   const salt = nonce()
   const hashOf = (text: Uint8Array) => keyedHash(salt, text)
-  const expected = key === undefined ? undefined : hashOf(key)
+  const expected = (key === undefined ? generated?.accepted : [key])?.map(hashOf)
+  const where =
+    key === undefined ? " The node generated it: see admin.key in its data directory, or its start report." : ""
   const wrongKey = (headers: Headers): Refusal | undefined => {
     if (expected === undefined) return undefined
     const given = /^Bearer +(\S+) *$/i.exec(String(headers.authorization ?? ""))?.[1]
-    if (given !== undefined && sameHash(hashOf(new TextEncoder().encode(given)), expected)) return undefined
+    const hash = hashOf(new TextEncoder().encode(given))
+    if (given !== undefined && expected.some((one) => sameHash(hash, one))) return undefined
     const message =
       given === undefined
-        ? "This node asks for its admin key: give it with --admin-key-file, or as the header Authorization: Bearer KEY."
+        ? `This node asks for its admin key: give it with --admin-key-file, or as the header Authorization: Bearer KEY.${where}`
         : "This is not the admin key of this node."
     return { status: 401, _tag: "Unauthorized", message }
   }
-  return (headers, needsKey) => {
-    const page = foreignPage(headers, !needsKey)
+  return (headers, exposure) => {
+    const page = foreignPage(headers, exposure === "public")
     if (page !== undefined) return page
-    if (expected === undefined && !OWN_HOST.test(String(headers.host ?? ""))) {
+    if (key === undefined && !OWN_HOST.test(String(headers.host ?? ""))) {
       return forbidden(
-        `The admin port was asked for as "${headers.host ?? ""}", and without a key it answers to localhost only.`
+        `The admin port was asked for as "${headers.host ?? ""}", and without --admin-key-file it answers to localhost only.`
       )
     }
+    const needsKey = exposure === "private" || (exposure === "metrics" && key !== undefined)
     return needsKey ? wrongKey(headers) : undefined
   }
 }

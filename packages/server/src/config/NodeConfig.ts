@@ -52,6 +52,18 @@ export interface AdminSetting {
   readonly exactly: boolean
   /** What has to be shown. Needed beyond the loopback interface. */
   readonly key?: Uint8Array | undefined
+  /** Instead of `key`, on loopback. */
+  readonly generated?: GeneratedKeys | undefined
+}
+
+/** Admin keys that `serve` makes, and publishes at the moments that the node tells it. */
+export interface GeneratedKeys {
+  readonly accepted: ReadonlyArray<Uint8Array>
+  /** The response to a client's challenge in these request headers, if there is one. */
+  readonly prove: (headers: Readonly<Record<string, unknown>>) => string | undefined
+  readonly onBound: (address: string, port: number) => void
+  /** The data directory is formatted and locked, and the node is about to report that it is ready. */
+  readonly onServing: () => void
 }
 
 /** What a node of `cluster dev` asks of the process that runs them all. */

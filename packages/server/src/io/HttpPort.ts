@@ -48,12 +48,14 @@ export class BodyRefused extends Data.TaggedError("BodyRefused")<{
 export interface HttpPort {
   readonly host: string
   readonly port: number
+  /** The IP address that `host` resolved to. */
+  readonly address: string
 }
 
 /** Loaded with the first connection; what it throws is told to `report`, and the connection ends. */
 export type LoadExchanges = () => Promise<(exchange: HttpExchange) => void>
 
-const CONNECTIONS_MAX = 64
+export const CONNECTIONS_MAX = 64
 const BODY_BYTES_MAX = 1024 * 1024
 const HEADER_BYTES_MAX = 16 * 1024
 const HEADERS_MS_MAX = 10_000
@@ -73,21 +75,22 @@ export const listenHttp = (
   report: (sentence: string) => void
 ): Effect.Effect<HttpPort, ListenError, Scope.Scope> =>
   Effect.gen(function* () {
-    const sockets = new Set<net.Socket>()
+    const connections = new Connections()
     const server = net.createServer({ pauseOnConnect: true, noDelay: true })
-    server.maxConnections = CONNECTIONS_MAX
     let http: Promise<Server> | undefined
     server.on("connection", (socket) => {
-      sockets.add(socket)
-      socket.on("close", () => sockets.delete(socket))
       socket.on("error", () => socket.destroy())
-      http ??= makeServer(load)
+      const track = connections.add(socket)
+      if (socket.destroyed) return
+      http ??= makeServer(load, connections)
       http.then(
         (made) => {
           const serve = (shown: net.Socket) => {
+            track(shown)
             made.emit("connection", shown)
             shown.resume()
           }
+          if (socket.destroyed) return
           if (tls === undefined) serve(socket)
           else whenAsked(socket, (isTls) => (isTls ? tls.wrap(socket, serve) : serve(socket)))
         },
@@ -100,7 +103,7 @@ export const listenHttp = (
     })
     yield* Effect.addFinalizer(() =>
       Effect.sync(() => {
-        for (const socket of sockets) socket.destroy()
+        connections.closeAll()
         http?.then(
           (made) => void made.close(),
           () => {}
@@ -108,8 +111,50 @@ export const listenHttp = (
       })
     )
     const port = yield* bind(server, options, report)
-    return { host: options.host, port }
+    return { host: options.host, port, address: (server.address() as net.AddressInfo).address }
   })
+
+interface Connection {
+  readonly socket: net.Socket
+  /** Closes the connection unless a request comes first. It also covers the TLS handshake. */
+  readonly deadline: NodeJS.Timeout
+  /** To the latest request. */
+  response: ServerResponse | undefined
+}
+
+/** Over the limit, the oldest connection with no request in progress is closed, so silent connections cannot block probes. */
+class Connections {
+  readonly #all = new Set<Connection>()
+  readonly #byHttpSocket = new WeakMap<net.Socket, Connection>()
+
+  /** Returns a function to call with the socket on which HTTP is spoken: with TLS that is another object. */
+  add(socket: net.Socket): (httpSocket: net.Socket) => void {
+    const deadline = setTimeout(() => socket.destroy(), HEADERS_MS_MAX).unref()
+    const connection: Connection = { socket, deadline, response: undefined }
+    this.#all.add(connection)
+    socket.on("close", () => this.#close(connection))
+    if (this.#all.size > CONNECTIONS_MAX) {
+      this.#close([...this.#all].find(({ response }) => response?.writableEnded !== false)!)
+    }
+    return (httpSocket) => void this.#byHttpSocket.set(httpSocket, connection)
+  }
+
+  requested(request: IncomingMessage, response: ServerResponse): void {
+    const connection = this.#byHttpSocket.get(request.socket)!
+    clearTimeout(connection.deadline)
+    connection.response = response
+  }
+
+  closeAll(): void {
+    for (const connection of this.#all) this.#close(connection)
+  }
+
+  #close(connection: Connection): void {
+    this.#all.delete(connection)
+    clearTimeout(connection.deadline)
+    connection.socket.destroy()
+  }
+}
 
 const TLS_HANDSHAKE = 0x16
 
@@ -125,7 +170,7 @@ const whenAsked = (socket: net.Socket, begin: (isTls: boolean) => void): void =>
   socket.on("readable", look)
 }
 
-async function makeServer(load: LoadExchanges): Promise<Server> {
+async function makeServer(load: LoadExchanges, connections: Connections): Promise<Server> {
   const { createServer } = await import("node:http")
   const take = await load()
   const server = createServer(
@@ -135,7 +180,10 @@ async function makeServer(load: LoadExchanges): Promise<Server> {
       requestTimeout: REQUEST_MS_MAX,
       keepAliveTimeout: KEEP_ALIVE_MS
     },
-    (request, response) => take(exchangeOf(request, response))
+    (request, response) => {
+      connections.requested(request, response)
+      take(exchangeOf(request, response))
+    }
   )
   // It never listens itself, but from this event on it ends connections that are too slow.
   server.emit("listening")

@@ -8,7 +8,7 @@ import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { Clock, Context, Effect, Layer, type Scope } from "effect"
 import { type AdminSetting, advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
 import { routableAddress } from "../io/Host.ts"
-import { type LoadExchanges, listenHttp } from "../io/HttpPort.ts"
+import { type HttpPort, type LoadExchanges, listenHttp } from "../io/HttpPort.ts"
 import type { ListenError } from "../io/Net.ts"
 import type { CertificateRefused, TlsServer } from "../io/TlsServer.ts"
 import type { AdminAddress } from "../observe/StartReport.ts"
@@ -38,7 +38,8 @@ export class AdminPort extends Context.Service<
           return AdminPort.of({ bound: undefined, endpoints: [], startedAtMs })
         // Its key says who may ask, not a certificate.
         const tls = hasCertificate(config) ? (yield* makeCertificates(config, "none")).server : undefined
-        const bound = yield* bindPort(admin, load, tls)
+        const { address: boundAddress, ...bound } = yield* bindPort(admin, load, tls)
+        admin.generated?.onBound(boundAddress, bound.port)
         const advertised = config.advertised === undefined ? undefined : { host: config.advertised.host }
         const address = advertisedAddress({ host: admin.host, advertised }, bound.port, routableAddress())
         const host = isLoopback(admin.host) ? admin.host : address.host
@@ -57,7 +58,7 @@ const bindPort = Effect.fnUntraced(function* (
   tls: TlsServer | undefined
 ) {
   const run = Effect.runForkWith(yield* Effect.context<never>())
-  const listenOn = (wanted: number): Effect.Effect<AdminAddress, ListenError, Scope.Scope> =>
+  const listenOn = (wanted: number): Effect.Effect<AdminAddress & HttpPort, ListenError, Scope.Scope> =>
     listenHttp({ host, port: wanted, tls }, load, (sentence) => void run(Effect.logWarning(sentence)))
   if (exactly) return yield* listenOn(port)
   return yield* Effect.catchIf(

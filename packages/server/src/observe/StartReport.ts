@@ -24,6 +24,8 @@ export interface AdminAddress {
   readonly port: number
   /** The port that it would have had, if another process had not. */
   readonly insteadOf?: number | undefined
+  /** Where the generated admin key is. */
+  readonly keyFile?: string | undefined
 }
 
 export interface ListenerReport {

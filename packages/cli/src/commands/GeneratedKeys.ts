@@ -1,0 +1,93 @@
+/**
+ * The admin keys of a node that restricts its clients and was given no `--admin-key-file`.
+ *
+ * The stored key is `admin.key` in the data directory. It is made at the first start, for people and scripts. The process key is for
+ * our own clients, which find it by themselves (`admin/LocalKey`).
+ */
+import { randomBytes } from "node:crypto"
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
+import type { GeneratedKeys } from "@chronik-effect/server/config/NodeConfig.ts"
+import { CHALLENGE_HEADER, isPrivateFolder, keyFileIn, keyFolders, proofOf } from "../admin/LocalKey.ts"
+
+const KEY_FILE = "admin.key"
+
+export interface KeyFiles extends GeneratedKeys {
+  /** A file that holds a valid key, for the start report. */
+  readonly file: () => string | undefined
+  /** Removes the files of the process key. */
+  readonly remove: () => void
+}
+
+const newKey = (): string => randomBytes(32).toString("base64url")
+
+/** Undefined if the file is missing, unreadable or damaged: the key is then replaced. */
+const keyAt = (path: string): string | undefined => {
+  try {
+    return /^[\x21-\x7e]{16,}$/.exec(readFileSync(path, "utf8").trim())?.[0]
+  } catch {
+    return undefined
+  }
+}
+
+/** Follows no link, and never shows a partial file. Returns the error message if it fails. */
+const writePrivate = (path: string, key: string, flush: boolean): string | undefined => {
+  const temporary = `${path}.tmp`
+  try {
+    rmSync(temporary, { force: true })
+    writeFileSync(temporary, `${key}\n`, { flag: "wx", mode: 0o600, flush })
+    renameSync(temporary, path)
+    return undefined
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
+const prepareFolder = (folder: string): string | undefined => {
+  try {
+    if (!existsSync(folder)) mkdirSync(folder, { mode: 0o700 })
+    return isPrivateFolder(folder) ? undefined : `other users have access to ${folder}`
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
+/** `dataDir`: undefined for an ephemeral node. */
+export function generateKeys(dataDir: string | undefined, warn: (sentence: string) => void): KeyFiles {
+  const processKey = newKey()
+  const storedFile = dataDir === undefined ? undefined : join(dataDir, KEY_FILE)
+  const found = storedFile === undefined ? undefined : keyAt(storedFile)
+  const storedKey = found ?? newKey()
+  const published: Array<string> = []
+  let isStored = false
+  return {
+    accepted: [processKey, storedKey].map((key) => new TextEncoder().encode(key)),
+    prove: ({ [CHALLENGE_HEADER]: challenge }) =>
+      typeof challenge === "string" ? proofOf(processKey, challenge) : undefined,
+    onBound: (address, port) => {
+      const failures = keyFolders().map((folder) => {
+        const file = keyFileIn(folder, address, port)
+        const failure = prepareFolder(folder) ?? writePrivate(file, processKey, false)
+        if (failure === undefined) published.push(file)
+        return failure
+      })
+      if (published.length > 0) return
+      warn(
+        `Commands will not find the admin key by themselves (${failures.join("; ")}). Pass --admin-key-file to them.`
+      )
+    },
+    onServing: () => {
+      if (storedFile === undefined) return
+      // A copy or a volume mount may have widened the permissions.
+      const isIntact = found !== undefined && (statSync(storedFile).mode & 0o077) === 0
+      const failure = isIntact ? undefined : writePrivate(storedFile, storedKey, true)
+      isStored = failure === undefined
+      if (!isStored) warn(`Cannot write the admin key to ${storedFile} (${failure}). The next start tries again.`)
+    },
+    file: () => (isStored ? storedFile : published[0]),
+    remove: () => {
+      // Another node may have bound the address since this one closed it.
+      for (const file of published) if (keyAt(file) === processKey) rmSync(file, { force: true })
+    }
+  }
+}
