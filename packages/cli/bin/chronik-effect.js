@@ -22,7 +22,25 @@ if (found[0] < NEEDED[0] || (found[0] === NEEDED[0] && found[1] < NEEDED[1])) {
 var fs = require("node:fs")
 var path = require("node:path")
 var url = require("node:url")
-require("node:module").enableCompileCache()
+/* Node's default folder is shared by all users, and Node does not check who wrote the code in it. */
+function privateCacheFolder() {
+  var uid = process.geteuid ? process.geteuid() : "user"
+  var folder = path.join(require("node:os").tmpdir(), ["chronik-effect", uid].join("-"))
+  var stats
+  try {
+    if (!fs.existsSync(folder)) fs.mkdirSync(folder, 0o700)
+    stats = fs.lstatSync(folder)
+  } catch (_error) {
+    /* Without a writable temporary directory the program runs without a cache. */
+    return undefined
+  }
+  var isPrivate = !process.geteuid || (stats.uid === uid && (stats.mode & 0o077) === 0)
+  return stats.isDirectory() && isPrivate ? path.join(folder, "compile-cache") : undefined
+}
+/* With NODE_COMPILE_CACHE the user has chosen a folder, and Node has turned the cache on already. */
+var cacheFolder =
+  process.env.NODE_COMPILE_CACHE || process.env.NODE_DISABLE_COMPILE_CACHE ? undefined : privateCacheFolder()
+if (cacheFolder) require("node:module").enableCompileCache(cacheFolder)
 var root = path.join(__dirname, "..")
 var source = path.join(root, "src", "Main.ts")
 var bundle = path.join(root, "dist", "main.cjs")

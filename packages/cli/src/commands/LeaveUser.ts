@@ -2,8 +2,8 @@
  * `user add --data-dir`: leaves a user for the broker to which the directory belongs. Whoever may write there may do everything with it
  * anyway; that is why nobody has to log in for it.
  */
-import { chownSync, existsSync, mkdirSync, renameSync, statSync, watch, writeFileSync } from "node:fs"
-import { join } from "node:path"
+import { existsSync, mkdirSync, renameSync, statSync, watch, writeFileSync } from "node:fs"
+import { dirname, join } from "node:path"
 import { LEFT_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { encodeLeftUser, leftUserFile } from "@chronik-effect/core/security/LeftUser.ts"
 import { newSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/server/io/ScramKeys.ts"
@@ -27,11 +27,14 @@ export async function leaveUser(
   const folder = join(directory, LEFT_USERS)
   const path = join(folder, leftUserFile(user))
   try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 })
-    writeFileSync(`${path}.tmp`, encodeLeftUser({ user, credentials }), { mode: 0o600 })
-    giveToOwner(directory, [folder, `${path}.tmp`])
-    const taken = untilTaken(folder, path)
-    renameSync(`${path}.tmp`, path)
+    const taken = asOwnerOf(directory, (inside) => {
+      const file = join(inside, LEFT_USERS, leftUserFile(user))
+      mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
+      writeFileSync(`${file}.tmp`, encodeLeftUser({ user, credentials }), { mode: 0o600 })
+      const watching = untilTaken(dirname(file), path)
+      renameSync(`${file}.tmp`, file)
+      return watching
+    })
     return (await taken)
       ? `${user} can log in.`
       : `${user} can log in as soon as the broker of ${directory} runs with a listener that has logins.`
@@ -40,11 +43,30 @@ export async function leaveUser(
   }
 }
 
-/** What root leaves, the broker has to be able to read and to remove. */
-function giveToOwner(directory: string, paths: ReadonlyArray<string>): void {
-  if (process.getuid?.() !== 0) return
-  const { uid, gid } = statSync(directory)
-  for (const path of paths) chownSync(path, uid, gid)
+/**
+ * Root writes with the rights of the directory's owner. The broker can then read and remove the files, and a link in the directory
+ * leads nowhere that its owner could not write anyway. `write` runs inside the directory, whose parents the owner may not be able to enter.
+ */
+function asOwnerOf<A>(directory: string, write: (inside: string) => A): A {
+  if (process.geteuid?.() !== 0 || !existsSync(directory)) return write(directory)
+  const [cwd, groups, egid] = [process.cwd(), process.getgroups!(), process.getegid!()]
+  process.chdir(directory)
+  const { uid, gid } = statSync(".")
+  if (uid === 0) {
+    process.chdir(cwd)
+    return write(directory)
+  }
+  try {
+    process.setgroups!([gid])
+    process.setegid!(gid)
+    process.seteuid!(uid)
+    return write(".")
+  } finally {
+    process.seteuid!(0)
+    process.setegid!(egid)
+    process.setgroups!(groups)
+    process.chdir(cwd)
+  }
 }
 
 const untilTaken = (folder: string, path: string): Promise<boolean> =>

@@ -240,6 +240,7 @@ class Held {
   readonly #file: string
   readonly #next: string
   readonly #own: Claimant
+  readonly #inode: number | undefined
   readonly #provedMs: number
   readonly #timer: NodeJS.Timeout | undefined
   #lost: string | undefined
@@ -252,6 +253,7 @@ class Held {
     this.#file = path.join(folder, String(number))
     this.#next = path.join(folder, String(number + 1))
     this.#own = own
+    this.#inode = this.#inodeNow()
     this.#provedMs = own.beats ? PROVED_MS_BEATING : PROVED_MS
     this.#timer = own.beats ? setInterval(() => this.#prove(), BEAT_MS).unref() : undefined
   }
@@ -279,11 +281,23 @@ class Held {
       }
       if (this.#own.beats) fs.writeFileSync(this.#file, contentOf(this.#own, ++this.#beat), { flag: "r+" })
     } catch (cause) {
-      this.#lost = `the lock ${this.#file} cannot be proven any more (${reasonOf(cause)})`
-      return
+      if (!this.#holdsWithoutDescriptor(cause)) {
+        this.#lost = `the lock ${this.#file} cannot be proven any more (${reasonOf(cause)})`
+        return
+      }
     }
     this.#provedAt = performance.now()
     this.#provedWall = Date.now()
+  }
+
+  /** Running out of file descriptors does not lose the lock. A claim that needs no beats can be checked without one. */
+  #holdsWithoutDescriptor(cause: unknown): boolean {
+    if (this.#own.beats || (codeOf(cause) !== "EMFILE" && codeOf(cause) !== "ENFILE")) return false
+    return this.#inode !== undefined && this.#inodeNow() === this.#inode && !fs.existsSync(this.#next)
+  }
+
+  #inodeNow(): number | undefined {
+    return fs.statSync(this.#file, { throwIfNoEntry: false })?.ino
   }
 }
 

@@ -4,7 +4,8 @@
  * Two locks, taken one after the other. The first is a listening local socket whose name is made of the directory's device and
  * inode, so that two paths to one directory meet. On Linux it is an abstract socket, on Windows a pipe: both vanish with their
  * process, but are seen only from the same network namespace. Elsewhere it is a socket file in the temporary directory; a file
- * that nobody answers on is left over from a dead process and is taken over.
+ * that nobody answers on is left over from a dead process and is taken over. Any user can bind an abstract name: if a user with
+ * no claim to the directory has it, only the second lock is taken.
  *
  * The second lies in the directory itself (`DirectoryClaim`): whoever sees the files sees it, from other containers and, by its
  * heartbeat, from other machines.
@@ -15,6 +16,7 @@ import * as path from "node:path"
 import { Data, Effect, type Scope } from "effect"
 import { claimDirectory, type DirectoryClaim } from "./DirectoryClaim.ts"
 import { ask, close, LockImpossible, listen } from "./LockSocket.ts"
+import { isBoundByOthers } from "./SocketOwner.ts"
 import { codeOf, reasonOf } from "./Thrown.ts"
 
 export { LockImpossible }
@@ -62,12 +64,20 @@ export const lockAt = (
   directory: string,
   address: LockAddress
 ): Effect.Effect<void, DirectoryLocked | LockImpossible, Scope.Scope> =>
-  Effect.asVoid(Effect.acquireRelease(acquire(directory, address), (server) => close(server)))
+  Effect.asVoid(
+    Effect.acquireRelease(acquire(directory, address), (server) => (server === undefined ? Effect.void : close(server)))
+  )
 
 const acquire = Effect.fnUntraced(function* (directory: string, address: LockAddress) {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const server = yield* listen(directory, address.name)
     if (server !== undefined) return server
+    if (isSquatted(directory, address.name)) {
+      yield* Effect.logWarning(
+        `A process of another user holds the lock name of ${directory}. Only the lock inside the directory is used.`
+      )
+      return undefined
+    }
     const holder = yield* ask(address.name)
     if (holder.alive) return yield* new DirectoryLocked({ directory, pid: holder.pid })
     if (address.kind === "file" && !(yield* clearStale(address.name))) yield* Effect.sleep(ATTEMPT_AGAIN_AFTER)
@@ -75,6 +85,9 @@ const acquire = Effect.fnUntraced(function* (directory: string, address: LockAdd
   const reason = `nobody answers at ${address.name}, nor can it be taken over; remove it by hand, with its .takeover`
   return yield* new LockImpossible({ directory, reason })
 })
+
+const isSquatted = (directory: string, name: string): boolean =>
+  name.startsWith("\0") && isBoundByOthers(name.slice(1), [0, process.getuid!(), fs.statSync(directory).uid])
 
 const addressOf = (directory: string): Effect.Effect<LockAddress, LockImpossible> =>
   Effect.try({

@@ -95,8 +95,8 @@ export class Disk extends Context.Service<
     readonly exists: (path: string) => boolean
     /** Names (not paths) in a directory, sorted; empty when there is no such directory. */
     readonly list: (path: string) => ReadonlyArray<string>
-    /** With all its parents; fine when it exists. */
-    readonly makeDirectory: (path: string) => void
+    /** With all its parents; fine when it exists. Without `mode`, it is closed to users outside of the owner's group. */
+    readonly makeDirectory: (path: string, mode?: number) => void
     readonly rename: (from: string, to: string) => void
     /** A file or an empty or full directory; fine when it does not exist. */
     readonly remove: (path: string) => void

@@ -181,7 +181,7 @@ const disk = Disk.of({
       throw refused("list", at, cause)
     }
   },
-  makeDirectory: (at) => attempt("makeDirectory", at, () => makeDirectory(at)),
+  makeDirectory: (at, mode) => attempt("makeDirectory", at, () => makeDirectory(at, mode)),
   rename: (from, to) => attempt("rename", from, () => fs.renameSync(from, to)),
   remove: (at) => attempt("remove", at, () => fs.rmSync(at, { recursive: true, force: true })),
   removeLater: (at, done) => {

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from "node:child_process"
+import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -140,6 +140,27 @@ it.effect(
         expect(claim).toHaveProperty("lost")
         expect(sleptMs).toBe(waitsMs)
       }
+    }),
+  60_000
+)
+
+it.live.skipIf(process.platform === "win32")(
+  "a claim outlasts a lack of file descriptors, and still notices its loss",
+  () =>
+    Effect.gen(function* () {
+      const held = yield* directory
+      const program = `import fs from "node:fs"; import { Effect } from "effect"; import { claimDirectory } from ${JSON.stringify(CLAIM)}
+      await Effect.runPromise(Effect.scoped(Effect.map(claimDirectory(${JSON.stringify(held)}, { shared: false }), ({ lost }) => {
+        const { stdout } = process
+        try { for (;;) fs.openSync("/dev/null") } catch {}
+        let now = Date.now()
+        const later = () => { now += 1000; Date.now = () => now; return lost() === undefined }
+        const before = later()
+        fs.unlinkSync(${JSON.stringify(path.join(held, "lock", "1"))})
+        stdout.write(String([before, later()]))
+      })))`
+      const args = ["-c", 'ulimit -n 512 && exec "$@"', "sh", process.execPath, "--input-type=module", "-e", program]
+      expect(spawnSync("sh", args, { cwd: path.dirname(CLAIM), encoding: "utf8" }).stdout).toBe("true,false")
     }),
   60_000
 )

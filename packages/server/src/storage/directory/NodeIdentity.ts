@@ -51,7 +51,7 @@ const make = Effect.fnUntraced(function* ({ directory, nodeId, lock, hasPeers = 
 const prepare = (disk: Disk["Service"], directory: string): Effect.Effect<boolean, NodeFileRefused | DiskError> =>
   Effect.suspend((): Effect.Effect<boolean, NodeFileRefused | DiskError> => {
     try {
-      disk.makeDirectory(directory)
+      disk.makeDirectory(directory, 0o700)
       const entries = disk.list(directory)
       if (entries.includes(NODE_FILE)) {
         // Before the lock, which writes a file.
