@@ -1,4 +1,9 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
+import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
+import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
+import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_WriteTxnMarkers.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
 import { Effect } from "effect"
@@ -13,15 +18,17 @@ interface Line {
   readonly annotations?: Readonly<Record<string, string>>
 }
 
+const auditOf = (node: { readonly errors: ReadonlyArray<string> }) =>
+  node.errors
+    .map((line) => JSON.parse(line) as Line)
+    .filter(({ annotations }) => annotations?.log === "audit")
+    .map(({ message }) => message)
+
 it("the log says who changed what and who wanted what he may not, and no secret", async () => {
   const config = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
   await using node = await openNode(config, "info")
   using peer = await Peer.connect(node.port)
-  const audit = () =>
-    node.errors
-      .map((line) => JSON.parse(line) as Line)
-      .filter(({ annotations }) => annotations?.log === "audit")
-      .map(({ message }) => message)
+  const audit = () => auditOf(node)
   const topic = await createTopic(peer, "orders")
   await peer.call(IncrementalAlterConfigsApi, 1, {
     resources: [
@@ -49,4 +56,65 @@ it("the log says who changed what and who wanted what he may not, and no secret"
     "audit: User:ANONYMOUS from 127.0.0.1 may not WRITE on TOPIC orders (Produce)"
   ])
   for (const secret of ["7654321", "salty-salt", "pass-word"]) expect(node.errors.join("\n")).not.toContain(secret)
+})
+
+it("has lines for automatic topics, reset offsets and markers, and does not call a validation done", async () => {
+  await using node = await openNode({ "audit.log.enable": "true" }, "info")
+  using peer = await Peer.connect(node.port)
+  await peer.call(CreateTopicsApi, 5, {
+    topics: [{ name: "draft", numPartitions: 1, replicationFactor: 1 }],
+    validateOnly: true
+  })
+  await peer.call(MetadataApi, 12, { topics: [{ name: "orders" }], allowAutoTopicCreation: true })
+  const topics = [{ name: "orders", partitions: [{ partitionIndex: 0, committedOffset: 0 }] }]
+  await peer.call(FindCoordinatorApi, 3, { key: "billing" })
+  const commit = async () =>
+    (await peer.call(OffsetCommitApi, 8, { groupId: "billing", topics })).topics[0]!.partitions[0]!.errorCode
+  await vi.waitFor(async () => expect(await commit()).toBe(ErrorCode.NONE), IN_TIME)
+  await commit()
+  await peer.call(WriteTxnMarkersApi, 1, {
+    markers: [{ producerId: 7, topics: [{ name: "orders", partitionIndexes: [0] }] }]
+  })
+  const succeeded = () =>
+    auditOf(node)
+      .filter((line) => /: (done|validated only)$/.test(line))
+      .map((line) => line.split("127.0.0.1: ")[1])
+  await vi.waitFor(
+    () =>
+      expect(succeeded()).toEqual([
+        "CreateTopics draft: validated only",
+        "Metadata orders (created automatically): done",
+        "OffsetCommit group billing, orders: done",
+        "WriteTxnMarkers abort of producer 7 in orders: done"
+      ]),
+    IN_TIME
+  )
+})
+
+it("describes a topic by its id, whatever name is beside it, and only to clients that may see it; names cannot start a line", async () => {
+  const config = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
+  await using node = await openNode(config, "info")
+  using peer = await Peer.connect(node.port)
+  for (const name of ["open", "salaries"]) await createTopic(peer, name)
+  const describe = async (topic: { readonly name: string; readonly topicId?: string }) =>
+    (await peer.call(MetadataApi, 12, { topics: [topic], allowAutoTopicCreation: false })).topics[0]!
+  const { topicId } = await describe({ name: "salaries" })
+  expect(await describe({ name: "", topicId })).toMatchObject({ name: "salaries", errorCode: ErrorCode.NONE })
+  const acl = {
+    resourceType: 2,
+    patternType: 4,
+    resourceName: "sal",
+    principal: "User:bob",
+    host: "*",
+    operation: 4,
+    permission: 3
+  }
+  await Effect.runPromise(node.metadata.propose({ _tag: "CreateAcls", acls: [acl] }))
+  expect(await describe({ name: "open", topicId })).toMatchObject({
+    name: null,
+    errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  })
+  await describe({ name: "sal\naudit: forged\u2028" })
+  const escaped = "may not DESCRIBE on TOPIC sal\\u{a}audit: forged\\u{2028} (Metadata)"
+  await vi.waitFor(() => expect(auditOf(node).at(-1)).toContain(escaped), IN_TIME)
 })

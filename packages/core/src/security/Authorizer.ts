@@ -21,6 +21,7 @@ import {
   WILDCARD,
   WILDCARD_PRINCIPAL
 } from "./Acl.ts"
+import { canonicalHost } from "./HostAddress.ts"
 import { NODE, type Principal, principalText } from "./Principal.ts"
 
 /** Who asks, and from where. */
@@ -50,6 +51,8 @@ const NONE_FITS: Rule = { _tag: "NoneFits", allowed: false }
 
 /** Answers that are remembered. Beyond that all are forgotten: names come from clients. */
 const ANSWERS_MAX = 50_000
+/** Answers for longer names are not remembered, which bounds the bytes too. Every legal topic name is shorter. */
+const REMEMBERED_NAME_MAX = 256
 const RESOURCE_TYPES = 8
 
 /** By `aclKey`: a topic may have one for each of many thousand users. */
@@ -82,6 +85,7 @@ export class Authorizer {
   }
 
   authorize(asker: Asker, operation: Operation, resourceType: ResourceType, name: string): boolean {
+    if (name.length > REMEMBERED_NAME_MAX) return this.explain(asker, operation, resourceType, name).allowed
     const answers = this.#answersTo(asker, operation * RESOURCE_TYPES + resourceType)
     const known = answers.get(name)
     if (known !== undefined) return known
@@ -232,7 +236,8 @@ const hasOne = (acls: AclSet | undefined, fits: (acl: Acl) => boolean): boolean 
 }
 
 const concerns = (acl: Acl, who: string, host: string): boolean =>
-  (acl.principal === who || acl.principal === WILDCARD_PRINCIPAL) && (acl.host === WILDCARD || acl.host === host)
+  (acl.principal === who || acl.principal === WILDCARD_PRINCIPAL) &&
+  (acl.host === WILDCARD || acl.host === host || canonicalHost(acl.host) === canonicalHost(host))
 
 const IMPLY_DESCRIBE: ReadonlySet<number> = new Set([
   Operation.READ,

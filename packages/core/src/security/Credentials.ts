@@ -8,6 +8,8 @@ export type ScramMechanism = (typeof ScramMechanism)[keyof typeof ScramMechanism
 
 export const SCRAM_ITERATIONS_MIN = 4096
 export const SCRAM_ITERATIONS_MAX = 16_384
+/** Of the passwords that our own tools set. */
+export const SCRAM_ITERATIONS_DEFAULT = 8_192
 
 /** RFC 5802: enough to check a proof, not enough to make one. */
 export interface ScramCredential {

@@ -3,13 +3,14 @@ import {
   aclKey,
   Operation,
   operationsOf,
+  PatternType,
   Permission,
   ResourceType
 } from "@chronik-effect/core/security/Acl.ts"
 import { type Asker, Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import * as fc from "fast-check"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, vi } from "vitest"
 import { acl } from "../metadata/Arbitrary.ts"
 
 const { ALLOW, DENY } = Permission
@@ -108,4 +109,37 @@ describe("an authorizer", () => {
     expect(authorizer.authorizeSome(from("u"), Operation.WRITE, TOPIC)).toBe(false)
     expect(authorizer.authorizeSome(from("root"), Operation.WRITE, TOPIC)).toBe(true)
   })
+})
+
+const everything = {
+  resourceType: TOPIC,
+  patternType: PatternType.LITERAL,
+  resourceName: "*",
+  principal: "User:*",
+  host: "*",
+  operation: Operation.ALL,
+  permission: ALLOW
+}
+
+it.each([
+  ["0:0:0:0:0:0:0:1", "::1", true],
+  ["::1", "::1", true],
+  ["2001:DB8:0:0:0:0:0:07", "2001:db8::7", true],
+  ["fe80:0:0:0:0:0:0:1%2", "fe80::1%eth0", true],
+  ["10.0.0.7", "::ffff:10.0.0.7", true],
+  ["::ffff:a00:7", "10.0.0.7", true],
+  ["0:0:0:0:0:0:0:1", "1::", false],
+  ["1::2::3", "1::2", false]
+])("a denial for the host %s and a client from %s: denied is %s", (host, client, isDenied) => {
+  const authorizer = new Authorizer(none, [everything, { ...everything, host, permission: DENY }])
+  expect(authorizer.authorize(from("alice", client), Operation.READ, TOPIC, "orders")).toBe(!isDenied)
+})
+
+it("remembers no answer for a long name", () => {
+  const authorizer = new Authorizer(none, [everything])
+  const explain = vi.spyOn(authorizer, "explain")
+  const [alice, long] = [from("alice"), "x".repeat(16_000)]
+  for (const name of ["orders", "orders", long, long])
+    expect(authorizer.authorize(alice, Operation.READ, TOPIC, name)).toBe(true)
+  expect(explain.mock.calls.map(([, , , name]) => name)).toEqual(["orders", long, long])
 })

@@ -2,8 +2,9 @@
  * Who did what: a line of the node's log for each request that changes something, and for what somebody wanted and may not.
  *
  * Names only, never values: those of configs, credentials and tokens can be secrets. Whoever asks in vain again and again, as clients
- * do, gets one line a minute for each thing that he may not do.
+ * do, gets one line a minute for each thing that he may not do. Text that a client chose is escaped, so it cannot start a line.
  */
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { nameOf, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Asker } from "@chronik-effect/core/security/Authorizer.ts"
@@ -33,28 +34,50 @@ export class Audit {
     this.#nowMs = nowMs
   }
 
-  /** A request that changes something was answered with this code. */
-  did(asker: Asker & { readonly clientId: string | null }, api: string, what: string, outcome: string): void {
-    const who = principalText(asker.principal)
-    const facts = { principal: who, host: asker.host, client: asker.clientId ?? "", api, what: cut(what), outcome }
-    this.#write(`${who} from ${asker.host}: ${api} ${cut(what)}: ${outcome}`, facts)
+  /** A request that changes something was answered with this code. `isFrequent`: the same line is written once a minute. */
+  did(
+    asker: Asker & { readonly clientId: string | null },
+    api: string,
+    what: string,
+    outcome: string,
+    isFrequent = false
+  ): void {
+    const who = cut(principalText(asker.principal))
+    const text = `${who} from ${asker.host}: ${api} ${cut(what)}: ${outcome}`
+    if (isFrequent && !this.#isDue(text)) return
+    this.#write(text, {
+      principal: who,
+      host: asker.host,
+      client: cut(asker.clientId ?? ""),
+      api,
+      what: cut(what),
+      outcome
+    })
   }
 
   refused(asker: Asker, apiKey: number, { operation, resourceType, name }: Refusal): void {
-    const who = principalText(asker.principal)
+    const who = cut(principalText(asker.principal))
     const wanted = `${nameOf(Operation, operation)} on ${nameOf(ResourceType, resourceType)} ${cut(name)}`
     const text = `${who} from ${asker.host} may not ${wanted}`
-    const now = this.#nowMs()
-    const told = this.#told.get(text)
-    if (told !== undefined && now < told + SILENT_MS) return
-    if (this.#told.size >= TOLD_MAX) this.#told.clear()
-    this.#told.set(text, now)
+    if (!this.#isDue(text)) return
     const api = apiName(apiKey)
     this.#write(`${text} (${api})`, { principal: who, host: asker.host, api, what: wanted, outcome: "refused" })
   }
+
+  #isDue(text: string): boolean {
+    const now = this.#nowMs()
+    const told = this.#told.get(text)
+    if (told !== undefined && now < told + SILENT_MS) return false
+    if (this.#told.size >= TOLD_MAX) this.#told.clear()
+    this.#told.set(text, now)
+    return true
+  }
 }
 
-const cut = (text: string): string => (text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX)}…` : text)
+const cut = (text: string): string => {
+  const escaped = printable(text.slice(0, TEXT_MAX + 1))
+  return escaped.length > TEXT_MAX ? `${escaped.slice(0, TEXT_MAX)}…` : escaped
+}
 
 export const makeAudit = Effect.gen(function* () {
   const clock = yield* Effect.clockWith(Effect.succeed)

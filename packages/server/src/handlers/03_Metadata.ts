@@ -23,6 +23,8 @@ import {
   type MetadataResponse
 } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { Deferred, Effect, Exit, Result } from "effect"
+import { AccessControl } from "../access/AccessControl.ts"
+import type { Audit } from "../access/Audit.ts"
 import { type ClientView, makeClientView } from "../metadata/ClientView.ts"
 import {
   brokersWithout,
@@ -36,6 +38,7 @@ import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../metadata/MetadataStore.ts"
 import * as StartingTopics from "../metadata/StartingTopics.ts"
 import { createTopic } from "../metadata/TopicCreation.ts"
 import { Partitions } from "../replication/Partitions.ts"
+import { isById } from "./access/TopicGuards.ts"
 import type { Handler, RequestContext } from "./Handler.ts"
 
 type TopicAnswer = MetadataResponse["topics"][number]
@@ -45,7 +48,6 @@ type Found =
   | { readonly topic: TopicImage; readonly serves: boolean }
   | { readonly topic: undefined; readonly name: string | null; readonly topicId: string; readonly errorCode: ErrorCode }
 
-const BY_ID_FROM = 12
 const LISTENER_NOT_FOUND_FROM = 6
 /** Creations of one request that are on their way at once. */
 const CREATIONS_AT_ONCE = 256
@@ -55,11 +57,11 @@ export const make = Effect.gen(function* () {
   const partitions = yield* Partitions
   const viewFor = yield* makeClientView
   const starting = StartingTopics.make(store, partitions.awaitServing, yield* Effect.clockWith(Effect.succeed))
-  const create = yield* makeAutoCreation(store)
+  const create = yield* makeAutoCreation(store, (yield* AccessControl).audit)
 
   const unlessBehind = behindOf(store)
 
-  const byName = (name: string, mayCreate: () => boolean): Effect.Effect<Found> =>
+  const byName = (name: string, mayCreate: () => boolean, context: RequestContext): Effect.Effect<Found> =>
     Effect.flatMap(
       unlessBehind(() => store.image().topic(name)),
       (known) => {
@@ -67,7 +69,7 @@ export const make = Effect.gen(function* () {
         const problem = topicNameProblem(name)
         if (problem !== undefined) return Effect.succeed(missing(name, ZERO_UUID, ErrorCode.INVALID_TOPIC_EXCEPTION))
         if (!mayCreate()) return Effect.succeed(missing(name, ZERO_UUID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
-        return Effect.flatMap(create(name), (errorCode) => {
+        return Effect.flatMap(create(name, context), (errorCode) => {
           const made = store.image().topic(name)
           return made === undefined ? Effect.succeed(missing(name, ZERO_UUID, errorCode)) : whenServing(made)
         })
@@ -94,7 +96,8 @@ export const make = Effect.gen(function* () {
         : { topic: now, serves }
     })
 
-  const find = (request: MetadataRequest, apiVersion: number): Effect.Effect<ReadonlyArray<Found>> => {
+  const find = (request: MetadataRequest, context: RequestContext): Effect.Effect<ReadonlyArray<Found>> => {
+    const { apiVersion } = context
     const asked = request.topics
     if (asked === null || (apiVersion === 0 && asked.length === 0)) {
       return Effect.sync(() => Array.from(store.image().topics(), (topic) => ({ topic, serves: true })))
@@ -105,7 +108,7 @@ export const make = Effect.gen(function* () {
     const mayCreate = () => creations-- > 0
     return Effect.forEach(
       distinct(asked, apiVersion),
-      ({ name, topicId }) => (name === null ? byId(topicId) : byName(name, mayCreate)),
+      ({ name, topicId }) => (name === null ? byId(topicId) : byName(name, mayCreate, context)),
       { concurrency: CREATIONS_AT_ONCE }
     )
   }
@@ -113,7 +116,7 @@ export const make = Effect.gen(function* () {
   const handler: Handler<MetadataRequest, MetadataResponse> = {
     api: MetadataApi,
     handle: (request, context) =>
-      Effect.map(find(request, context.apiVersion), (found) =>
+      Effect.map(find(request, context), (found) =>
         responseTo(request, found, store.image(), viewFor(context.listener), context)
       )
   }
@@ -152,21 +155,25 @@ const responseTo = (
 }
 
 /** Creates a topic by name once for all who ask at the same time; gives the error code for those who find nothing after it. */
-const makeAutoCreation = Effect.fnUntraced(function* (store: MetadataStore["Service"]) {
+const makeAutoCreation = Effect.fnUntraced(function* (store: MetadataStore["Service"], audit: Audit | undefined) {
   const scope = yield* Effect.scope
   const creating = new Map<string, Deferred.Deferred<ErrorCode>>()
-  const attempt = (name: string) =>
+  const attempt = (name: string, context: RequestContext) =>
     createTopic(store, { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }).pipe(
-      Effect.map((made) => (Result.isSuccess(made) ? ErrorCode.NONE : answerTo(made.failure.errorCode)))
+      Effect.map((made) => {
+        if (Result.isFailure(made)) return answerTo(made.failure.errorCode)
+        audit?.did(context, MetadataApi.name, `${name} (created automatically)`, "done")
+        return ErrorCode.NONE
+      })
     )
-  return (name: string): Effect.Effect<ErrorCode> =>
+  return (name: string, context: RequestContext): Effect.Effect<ErrorCode> =>
     Effect.suspend(() => {
       const others = creating.get(name)
       if (others !== undefined) return Deferred.await(others)
       const done = Deferred.makeUnsafe<ErrorCode>()
       creating.set(name, done)
       // In a fiber of its own: the client that asked first may hang up while others wait.
-      return attempt(name).pipe(
+      return attempt(name, context).pipe(
         Effect.onExit((exit) =>
           Effect.sync(() => {
             creating.delete(name)
@@ -198,9 +205,7 @@ const distinct = (
 ): ReadonlyArray<{ readonly name: string | null; readonly topicId: string }> => {
   const found = new Map<string, { readonly name: string | null; readonly topicId: string }>()
   for (const { name, topicId } of asked) {
-    // Before 12 an id in the request has no meaning.
-    const byId = apiVersion >= BY_ID_FROM && topicId !== ZERO_UUID && name === null
-    if (byId) found.set(`id ${topicId}`, { name: null, topicId })
+    if (isById(topicId, apiVersion)) found.set(`id ${topicId}`, { name: null, topicId })
     else found.set(`name ${name}`, { name, topicId: ZERO_UUID })
   }
   return [...found.values()]

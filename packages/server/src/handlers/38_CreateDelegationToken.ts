@@ -13,7 +13,7 @@ import {
   type CreateDelegationTokenResponse
 } from "@chronik-effect/core/protocol/messages/38_CreateDelegationToken.ts"
 import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
-import { type Principal, principalText, samePrincipal, USER } from "@chronik-effect/core/security/Principal.ts"
+import { NODE, type Principal, principalText, samePrincipal, USER } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import { type KnownToken, makeDelegationTokens, mayAskForTokens, refusedTime } from "../access/DelegationTokens.ts"
@@ -23,16 +23,19 @@ const REQUESTER_FROM = 3
 
 export const make = Effect.gen(function* () {
   const tokens = yield* makeDelegationTokens
-  const { authorizer } = yield* AccessControl
+  const { authorizer, audit } = yield* AccessControl
 
   const refusal = (owner: Principal, request: CreateDelegationTokenRequest, asker: RequestContext): ErrorCode => {
     if (!mayAskForTokens(asker.principal)) return ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
+    const name = principalText(owner)
+    // By the stored text, because the client's type may contain a colon. No ACL binds a node.
+    if (name.startsWith(`${NODE}:`)) return ErrorCode.INVALID_PRINCIPAL_TYPE
+    const [operation, resourceType] = [Operation.CREATE_TOKENS, ResourceType.USER]
     const forOthers = !samePrincipal(owner, asker.principal)
-    if (
-      forOthers &&
-      authorizer?.authorize(asker, Operation.CREATE_TOKENS, ResourceType.USER, principalText(owner)) === false
-    )
+    if (forOthers && authorizer?.authorize(asker, operation, resourceType, name) === false) {
+      audit?.refused(asker, CreateDelegationTokenApi.key, { operation, resourceType, name })
       return ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED
+    }
     if (request.renewers.some(({ principalType }) => principalType !== USER)) return ErrorCode.INVALID_PRINCIPAL_TYPE
     return tokens.enabled ? ErrorCode.NONE : ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED
   }

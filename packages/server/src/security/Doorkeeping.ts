@@ -7,7 +7,7 @@
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
-import { Clock, Effect, Layer } from "effect"
+import { Clock, Effect, type Fiber, Layer } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { Disk } from "../io/Disk.ts"
@@ -15,10 +15,11 @@ import { runtime } from "../io/Runtime.ts"
 import { SCRAM_MECHANISMS } from "../io/ScramKeys.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Doorkeepers, type Visitor } from "../network/Doorkeeper.ts"
+import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 import { fixedUsers, listenerJaas } from "./FixedUsers.ts"
 import { takeLeftUsers } from "./LeftUsers.ts"
 import { Login, type LoginRules } from "./Login.ts"
-import type { Mechanism } from "./Mechanism.ts"
+import { bytesOf, type Mechanism } from "./Mechanism.ts"
 import { nodeLogin } from "./NodeLogin.ts"
 import { oauthBearer, tokenRules } from "./OAuthBearer.ts"
 import { plain } from "./Plain.ts"
@@ -53,7 +54,7 @@ const mechanismsOf = (
 /** `directory`: where users may be left; none for a node in memory. */
 export const layerDoorkeeping = (
   directory: string | undefined
-): Layer.Layer<never, never, MetadataStore | NodeConfig | Deadlines | Disk> =>
+): Layer.Layer<never, never, MetadataStore | NodeConfig | NodeIdentity | Deadlines | Disk> =>
   Layer.effect(
     Doorkeepers,
     Effect.gen(function* () {
@@ -68,20 +69,22 @@ export const layerDoorkeeping = (
       const node = nodeLogin(clusterSecret ?? runtime.randomBytes(32))
       const nowMs = () => clock.currentTimeMillisUnsafe()
       const secretKey = broker.text("delegation.token.secret.key") ?? ""
+      // A node on its own shows its directory id only to clients that may also list its users.
+      const saltSecret = clusterSecret ?? bytesOf((yield* NodeIdentity).directoryId)
       const usersByJaas = new Map<string, Users>()
       const usersWith = (jaas: string): Users => {
         const fixed = new Map(fixedUsers(jaas)).set(node.user, node.password)
-        if (!usersByJaas.has(jaas)) usersByJaas.set(jaas, new Users(store.image, fixed, { secretKey, nowMs }))
+        if (!usersByJaas.has(jaas))
+          usersByJaas.set(jaas, new Users(store.image, fixed, { secretKey, nowMs }, saltSecret))
         return usersByJaas.get(jaas)!
       }
       const means: Means = { usersWith, nowMs, warn: (sentence) => void runFork(Effect.logWarning(sentence)) }
-      const rulesOf = (listener: string): Omit<LoginRules, "refused"> => ({
+      const rulesOf = (listener: string): Omit<LoginRules, "refused" | "run"> => ({
         mechanisms: mechanismsOf(broker, listener, means),
         sessionMsMax: (mechanism) => listenerView(broker, listener, mechanism).integer("connections.max.reauth.ms"),
         after: (delayMs, callback) => void deadlines.add(delayMs, callback),
         refusalDelayMs: listenerView(broker, listener).integer("connection.failed.authentication.delay.ms"),
-        nowMs,
-        run: (effect) => void runFork(effect)
+        nowMs
       })
       const rulesByListener = new Map(listeners.map(({ name }) => [name, rulesOf(name)]))
       const inside = new Map<Visitor, Login>()
@@ -98,9 +101,17 @@ export const layerDoorkeeping = (
       return {
         greet: (visitor, next, warn) => {
           const rules = rulesByListener.get(visitor.listener)!
-          const login = new Login(visitor, { ...rules, refused: (sentence) => warn("login", sentence) }, next)
+          let step: Fiber.Fiber<void> | undefined
+          const run = (effect: Effect.Effect<void>) => {
+            step = runFork(effect)
+          }
+          const login = new Login(visitor, { ...rules, run, refused: (sentence) => warn("login", sentence) }, next)
           inside.set(visitor, login)
-          visitor.onGone = () => void inside.delete(visitor)
+          visitor.onGone = () => {
+            inside.delete(visitor)
+            // Otherwise its password would stay in the queue for key derivation, beyond the bound on connections.
+            step?.interruptUnsafe()
+          }
           return login.handle
         }
       }

@@ -3,7 +3,7 @@
  *
  * A user that does not exist is asked for a proof like any other, and refused like a wrong password.
  */
-import { SCRAM_ITERATIONS_MIN, type ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
+import type { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import { parseScramFinal, parseScramFirst, type ScramFirst } from "@chronik-effect/core/security/ScramMessages.ts"
 import { Effect } from "effect"
 import { runtime } from "../io/Runtime.ts"
@@ -65,8 +65,7 @@ class Scram implements Exchange {
 
   #challenge(first: ScramFirst, claim: Claim): Step {
     const nonce = first.nonce + Buffer.from(runtime.randomBytes(NONCE_BYTES)).toString("base64url")
-    const salt = claim.credential?.salt ?? this.#users.saltOfNobody(first.user)
-    const iterations = claim.credential?.iterations ?? SCRAM_ITERATIONS_MIN
+    const { salt, iterations } = claim.credential ?? this.#users.decoy(first.user, this.#mechanism)
     const challenge = `r=${nonce},s=${Buffer.from(salt).toString("base64")},i=${iterations}`
     this.#asked = { first, nonce, challenge, claim }
     return { answer: bytesOf(challenge) }

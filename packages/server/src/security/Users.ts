@@ -8,12 +8,13 @@
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import {
   type DelegationToken,
+  SCRAM_ITERATIONS_DEFAULT,
   SCRAM_ITERATIONS_MIN,
   type ScramCredential,
   ScramMechanism
 } from "@chronik-effect/core/security/Credentials.ts"
-import { anonymous, type Principal, parsePrincipal } from "@chronik-effect/core/security/Principal.ts"
-import { Effect, Result, Semaphore } from "effect"
+import { anonymous, NODE, type Principal, parsePrincipal } from "@chronik-effect/core/security/Principal.ts"
+import { Effect, HashMap, Result, Semaphore } from "effect"
 import { runtime } from "../io/Runtime.ts"
 import { newSalt, scramCredential } from "../io/ScramKeys.ts"
 import { keyedHash, sameHash } from "../io/Secret.ts"
@@ -56,8 +57,18 @@ export class Users {
   /** Of passwords that were right, by the credential that they belong to. */
   readonly #known = new WeakMap<ScramCredential, Uint8Array>()
 
-  /** `fixed`: passwords by user. */
-  constructor(image: () => MetadataImage, fixed: ReadonlyMap<string, string>, tokens: TokenAccess) {
+  readonly #saltSecret: Uint8Array
+  /** The result of `#usualIterations`, until the users change. */
+  readonly #usual = new WeakMap<object, number>()
+
+  /** `fixed`: passwords by user. `saltSecret`: unknown to clients, and the same after a restart. */
+  constructor(
+    image: () => MetadataImage,
+    fixed: ReadonlyMap<string, string>,
+    tokens: TokenAccess,
+    saltSecret = runtime.randomBytes(32)
+  ) {
+    this.#saltSecret = saltSecret
     this.#image = image
     this.#tokens = tokens
     this.#fixed = fixed
@@ -88,18 +99,33 @@ export class Users {
     const key = `${mechanism} ${user}`
     const made = this.#fixedCredentials.get(key)
     if (made !== undefined) return Effect.succeed(made)
-    return Effect.tap(this.#derive(mechanism, password, newSalt(), SCRAM_ITERATIONS_MIN), (credential) =>
+    const { salt, iterations } = this.decoy(user, mechanism)
+    return Effect.tap(this.#derive(mechanism, password, salt, iterations), (credential) =>
       Effect.sync(() => this.#fixedCredentials.set(key, credential))
     )
   }
 
   #derive(mechanism: ScramMechanism, password: string, salt: Uint8Array, iterations: number) {
-    return this.#deriving.withPermits(1)(scramCredential(mechanism, password, salt, iterations))
+    // A login that is interrupted leaves the queue. One that has the thread keeps its permit until the thread is free.
+    return this.#deriving.withPermits(1)(Effect.uninterruptible(scramCredential(mechanism, password, salt, iterations)))
   }
 
-  /** For a user that does not exist, the same each time he is asked for: so nobody can tell him from others. */
-  saltOfNobody(user: string): Uint8Array {
-    return keyedHash(this.#secret, bytesOf(user)).slice(0, SALT_BYTES)
+  /** What a challenge shows for a user without a stored credential. It looks like a stored one, and is the same each time. */
+  decoy(user: string, mechanism: ScramMechanism): Pick<ScramCredential, "salt" | "iterations"> {
+    const salt = keyedHash(this.#saltSecret, bytesOf(`salt ${mechanism} ${user}`)).slice(0, SALT_BYTES)
+    return { salt, iterations: this.#usualIterations() }
+  }
+
+  /** The count that most stored credentials have: Kafka's tools and ours have different defaults. */
+  #usualIterations(): number {
+    const { scramUsers } = this.#image()
+    const known = this.#usual.get(scramUsers)
+    if (known !== undefined) return known
+    const credentials = [...HashMap.values(scramUsers)].flatMap((byMechanism) => [...byMechanism.values()])
+    const groups = [...Map.groupBy(credentials, ({ iterations }) => iterations)]
+    const usual = groups.sort((a, b) => b[1].length - a[1].length || a[0] - b[0])[0]?.[0] ?? SCRAM_ITERATIONS_DEFAULT
+    this.#usual.set(scramUsers, usual)
+    return usual
   }
 
   /** Undefined: the name or the password is wrong. The one takes as long as the other. */
@@ -113,8 +139,8 @@ export class Users {
       const mechanism = this.#kept(user, SCRAM_SHA_256) === undefined ? SCRAM_SHA_512 : SCRAM_SHA_256
       const found = this.#kept(user, mechanism)
       if (found === undefined) {
-        const vain = this.#derive(SCRAM_SHA_256, password, this.saltOfNobody(user), SCRAM_ITERATIONS_MIN)
-        return Effect.as(vain, undefined)
+        const { salt, iterations } = this.decoy(user, SCRAM_SHA_256)
+        return Effect.as(this.#derive(SCRAM_SHA_256, password, salt, iterations), undefined)
       }
       const { credential } = found
       const known = this.#known.get(credential)
@@ -133,7 +159,8 @@ export class Users {
       const { secretKey, nowMs } = this.#tokens
       const current = () => {
         const token = secretKey === "" ? undefined : this.#image().delegationToken(tokenId)
-        return token === undefined || endOf(token) < nowMs() ? undefined : token
+        // An older release could issue a token for a node, which no ACL binds.
+        return token === undefined || endOf(token) < nowMs() || token.owner.startsWith(`${NODE}:`) ? undefined : token
       }
       const token = current()
       const holds = () => current() !== undefined

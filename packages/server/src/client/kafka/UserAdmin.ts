@@ -6,6 +6,7 @@ import {
   AlterUserScramCredentialsApi,
   type AlterUserScramCredentialsRequest
 } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
+import { SCRAM_ITERATIONS_DEFAULT } from "@chronik-effect/core/security/Credentials.ts"
 import * as Effect from "effect/Effect"
 import { digestOf, newSalt, SCRAM_MECHANISMS } from "../../io/ScramKeys.ts"
 import { derivedKey } from "../../io/Secret.ts"
@@ -22,7 +23,7 @@ export interface KnownUser {
   readonly credentials: ReadonlyArray<UserCredential>
 }
 
-export const DEFAULT_ITERATIONS = 8_192
+export const DEFAULT_ITERATIONS = SCRAM_ITERATIONS_DEFAULT
 
 /** Why no user should be called so, as a sentence. */
 export const nameProblem = (name: string): string | undefined =>

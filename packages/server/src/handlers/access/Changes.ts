@@ -1,9 +1,11 @@
 /** What the requests that change something are about, in words for the audit log: names, never values. */
 import { shown } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
+import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
+import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_WriteTxnMarkers.ts"
 import { CreateAclsApi } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
 import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteAcls.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
@@ -26,10 +28,11 @@ import { nameOf, Operation, Permission, ResourceType } from "@chronik-effect/cor
 
 interface Change {
   readonly key: number
-  readonly about: (request: never) => ReadonlyArray<string>
+  /** Undefined: this request gets no line. */
+  readonly about: (request: never) => ReadonlyArray<string> | undefined
 }
 
-const change = <Req>(api: Api<Req, unknown>, about: (request: Req) => ReadonlyArray<string>): Change => ({
+const change = <Req>(api: Api<Req, unknown>, about: (request: Req) => ReadonlyArray<string> | undefined): Change => ({
   key: api.key,
   about: about as Change["about"]
 })
@@ -59,6 +62,16 @@ const CHANGES: ReadonlyArray<Change> = [
     ...topicNames
   ]),
   change(DeleteRecordsApi, ({ topics }) => names(topics)),
+  // A commit from outside of the group is how tools reset offsets.
+  change(OffsetCommitApi, ({ groupId, generationIdOrMemberEpoch, topics }) =>
+    generationIdOrMemberEpoch < 0 ? [`group ${groupId}`, ...names(topics)] : undefined
+  ),
+  change(WriteTxnMarkersApi, ({ markers }) =>
+    markers.map(
+      ({ transactionResult, producerId, topics }) =>
+        `${transactionResult ? "commit" : "abort"} of producer ${producerId} in ${names(topics).join(" ")}`
+    )
+  ),
   change(CreateAclsApi, ({ creations }) =>
     creations.map(
       (acl) =>
@@ -96,15 +109,19 @@ const CHANGES: ReadonlyArray<Change> = [
 
 const BY_KEY: ReadonlyMap<number, Change> = new Map(CHANGES.map((one) => [one.key, one]))
 
+/** Consumers that assign partitions themselves commit in the same way as a reset, several times a second. */
+export const isFrequentChange = (apiKey: number): boolean => apiKey === OffsetCommitApi.key
+
 /** How much of a long request a line names. */
 const NAMED_MAX = 20
 
 /** Undefined where a request of the API changes nothing that administrators care for. */
-export const describeChange = (apiKey: number): ((request: never) => string) | undefined => {
+export const describeChange = (apiKey: number): ((request: never) => string | undefined) | undefined => {
   const found = BY_KEY.get(apiKey)
   if (found === undefined) return undefined
   return (request) => {
     const about = found.about(request)
+    if (about === undefined) return undefined
     const more = about.length > NAMED_MAX ? ` and ${about.length - NAMED_MAX} more` : ""
     return about.slice(0, NAMED_MAX).map(shown).join(", ") + more
   }

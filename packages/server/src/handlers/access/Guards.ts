@@ -14,7 +14,7 @@ import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { firstErrorIn } from "../AnswerErrors.ts"
 import type { AnyHandler } from "../Handler.ts"
 import { Access } from "./Access.ts"
-import { describeChange } from "./Changes.ts"
+import { describeChange, isFrequentChange } from "./Changes.ts"
 import { CLUSTER_GUARDS } from "./ClusterGuards.ts"
 import { CONFIG_GUARDS } from "./ConfigGuards.ts"
 import { GROUP_GUARDS } from "./GroupGuards.ts"
@@ -81,10 +81,13 @@ const inAudit = (handler: AnyHandler, audit: Audit): AnyHandler => {
     handle: (request, context) => {
       // Before the request's bytes are gone.
       const what = describe(request)
+      if (what === undefined) return handle(request, context)
+      const success = (request as { readonly validateOnly?: boolean }).validateOnly === true ? "validated only" : "done"
       return Effect.tap(handle(request, context), (answer) =>
         Effect.sync(() => {
           const errorCode = firstErrorIn(answer)
-          audit.did(context, api.name, what, errorCode === ErrorCode.NONE ? "done" : errorName(errorCode))
+          const outcome = errorCode === ErrorCode.NONE ? success : errorName(errorCode)
+          audit.did(context, api.name, what, outcome, isFrequentChange(api.key))
         })
       )
     }

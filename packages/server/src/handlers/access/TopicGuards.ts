@@ -44,6 +44,9 @@ const nameOf = (
   access: Access
 ): string | undefined => name ?? access.image.topicById(topicId)?.name
 
+/** In Metadata from version 12 on, an id decides, whatever the name beside it: Java sends an empty one. Guard and handler must agree. */
+export const isById = (topicId: string, version: number): boolean => version >= 12 && topicId !== ZERO_UUID
+
 const asksForAll = ({ topics }: MetadataRequest, version: number): boolean =>
   topics === null || (version === 0 && topics.length === 0)
 
@@ -64,7 +67,10 @@ const metadata = guard(MetadataApi, (request, access) => {
     const name = nameOf(topic, access)
     return name === undefined || (access.mayTopic(Operation.DESCRIBE, name) && mayCreate(name))
   }
-  const [topics, refused] = all ? [null, []] : partition(request.topics ?? [], mayKnow)
+  const asked = (request.topics ?? []).map((topic) =>
+    isById(topic.topicId, version) ? { ...topic, name: null } : topic
+  )
+  const [topics, refused] = all ? [null, []] : partition(asked, mayKnow)
   const answers = refused.map(({ name, topicId }) => ({
     errorCode: TOPIC_AUTHORIZATION_FAILED,
     name,

@@ -1,0 +1,27 @@
+/**
+ * One spelling for each IP address, so that ACLs compare addresses and not text. Java writes `0:0:0:0:0:0:0:1` where Node writes
+ * `::1`, and a dual-stack socket reports an IPv4 client as `::ffff:10.0.0.7`. Other text is returned as it is.
+ */
+export const canonicalHost = (host: string): string => {
+  if (!host.includes(":")) return host
+  const text = host
+    .replace(/^\[(.*)\]$/, "$1")
+    .replace(/%.*$/, "")
+    .replace(/:(\d+)\.(\d+)\.(\d+)\.(\d+)$/, (_, a, b, c, d) => `:${groupOf(a, b)}:${groupOf(c, d)}`)
+  const [head = [], tail, ...more] = text.split("::").map((part) => (part === "" ? [] : part.split(":")))
+  const zeros = tail === undefined ? 0 : Math.max(0, GROUPS - head.length - tail.length)
+  const groups = [...head, ...Array<string>(zeros).fill("0"), ...(tail ?? [])]
+  if (more.length > 0 || groups.length !== GROUPS || !groups.every((one) => /^[\da-f]{1,4}$/i.test(one))) return host
+  const numbers = groups.map((group) => Number.parseInt(group, 16))
+  const isIpv4 = numbers.slice(0, 6).join() === "0,0,0,0,0,65535"
+  if (isIpv4)
+    return numbers
+      .slice(6)
+      .flatMap((group) => [group >> 8, group & 255])
+      .join(".")
+  return numbers.map((group) => group.toString(16)).join(":")
+}
+
+const GROUPS = 8
+
+const groupOf = (high: string, low: string): string => (Number(high) * 256 + Number(low)).toString(16)

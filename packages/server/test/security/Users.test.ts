@@ -1,0 +1,119 @@
+import { mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { setImmediate } from "node:timers/promises"
+import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
+import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
+import { CreateDelegationTokenApi } from "@chronik-effect/core/protocol/messages/38_CreateDelegationToken.ts"
+import { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
+import { startBroker } from "chronik-effect/testing"
+import { Deferred, Effect } from "effect"
+import { expect, it, onTestFinished, vi } from "vitest"
+import { connectAdmin } from "../../../cli/src/admin/promises.ts"
+import { logIn } from "../../src/client/kafka/ClientLogin.ts"
+import { connect } from "../../src/client/kafka/Connection.ts"
+import * as ScramKeys from "../../src/io/ScramKeys.ts"
+import { Users } from "../../src/security/Users.ts"
+
+vi.mock("../../src/io/ScramKeys.ts", { spy: true })
+
+const open = (port: number) => connect({ host: "127.0.0.1", port, clientId: "test", timeoutMs: 10_000 })
+
+/** Salt and iteration count of the server's first SCRAM message. */
+const challengeOf = (port: number, user: string, mechanism: string) =>
+  Effect.gen(function* () {
+    const connection = yield* open(port)
+    yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism })
+    const { authBytes } = yield* connection.request(SaslAuthenticateApi, {
+      authBytes: Buffer.from(`n,,n=${user},r=abc`)
+    })
+    const [, salt, iterations] = /,s=(.*),i=(\d+)/.exec(Buffer.from(authBytes).toString())!
+    return { salt, iterations }
+  }).pipe(Effect.scoped, Effect.runPromise)
+
+it("challenges an unknown user like a known one, also after a restart", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), "chronik-users-"))
+  onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
+  const challenges = async () => {
+    await using broker = await startBroker({ dataDir, users: { root: "secret" }, adminPort: 0 })
+    await connectAdmin({ address: broker.admin }).setPassword({ user: "alice", password: "secret" })
+    const known = await challengeOf(broker.port, "alice", "SCRAM-SHA-256")
+    const unknown = [
+      await challengeOf(broker.port, "eve", "SCRAM-SHA-256"),
+      await challengeOf(broker.port, "eve", "SCRAM-SHA-512")
+    ]
+    expect(unknown.map(({ iterations }) => iterations)).toEqual([known.iterations, known.iterations])
+    expect(unknown[0]!.salt).not.toBe(unknown[1]!.salt)
+    return unknown
+  }
+  expect(await challenges()).toEqual(await challenges())
+})
+
+it("issues no delegation token for a node", async () => {
+  await using broker = await startBroker({
+    users: { alice: "secret" },
+    config: { "delegation.token.secret.key": "key" }
+  })
+  const codes = Effect.gen(function* () {
+    const connection = yield* open(broker.port)
+    yield* logIn(connection, { user: "alice", password: "secret" })
+    return yield* Effect.forEach(["User", "Node", "Node:1"], (ownerPrincipalType) =>
+      Effect.map(
+        connection.request(CreateDelegationTokenApi, { ownerPrincipalType, ownerPrincipalName: "1", renewers: [] }),
+        ({ errorCode }) => errorCode
+      )
+    )
+  })
+  const { NONE, INVALID_PRINCIPAL_TYPE } = ErrorCode
+  expect(await Effect.runPromise(Effect.scoped(codes))).toEqual([NONE, INVALID_PRINCIPAL_TYPE, INVALID_PRINCIPAL_TYPE])
+})
+
+it("accepts no stored delegation token of a node", async () => {
+  const tokenOf = (owner: string) => ({
+    tokenId: owner,
+    owner,
+    requester: "User:a",
+    renewers: [],
+    issuedMs: 0,
+    maxMs: 9,
+    expiresMs: 9
+  })
+  const image = Object.create(emptyImage("cluster"), { delegationToken: { value: tokenOf } }) as MetadataImage
+  const users = new Users(() => image, new Map(), { secretKey: "key", nowMs: () => 1 })
+  const hasCredential = async (owner: string) =>
+    (await Effect.runPromise(users.token(owner, ScramMechanism.SCRAM_SHA_256))).credential !== undefined
+  expect([await hasCredential("User:a"), await hasCredential("Node:1")]).toEqual([true, false])
+})
+
+it("derives no key for a PLAIN login whose connection the broker closed while it waited", async () => {
+  await using broker = await startBroker({ users: { alice: "secret" } })
+  const [derived, release] = [[] as Array<string>, Deferred.makeUnsafe<void>()]
+  const credential = await Effect.runPromise(ScramKeys.scramCredential(1, "x", ScramKeys.newSalt(), 4096))
+  vi.mocked(ScramKeys.scramCredential).mockImplementation((_, password) =>
+    Effect.suspend(() => {
+      derived.push(password)
+      return Effect.as(Deferred.await(release), credential)
+    })
+  )
+  onTestFinished(() => void vi.mocked(ScramKeys.scramCredential).mockReset())
+  /** After several round trips the broker has seen what other connections sent before. */
+  const settled = Effect.promise(() => challengeOf(broker.port, "eve", "SCRAM-SHA-256"))
+  const attempt = Effect.fnUntraced(function* (password: string) {
+    const connection = yield* open(broker.port)
+    yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism: "PLAIN" })
+    const request = connection.request(SaslAuthenticateApi, { authBytes: Buffer.from(`\0eve\0${password}`) })
+    return yield* Effect.tap(Effect.forkScoped(request, { startImmediately: true }), () => settled)
+  })
+  await Effect.gen(function* () {
+    yield* attempt("first")
+    yield* attempt("waiting")
+    // The quickest way to make the broker close both; a login timeout or an eviction does the same.
+    yield* Effect.promise(() => broker.close())
+    yield* Deferred.succeed(release, undefined)
+    yield* Effect.promise(() => setImmediate())
+    yield* Effect.promise(() => setImmediate())
+  }).pipe(Effect.scoped, Effect.runPromise)
+  expect(derived).toEqual(["first"])
+})
