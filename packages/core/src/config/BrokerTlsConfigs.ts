@@ -3,7 +3,7 @@ import { type ConfigDefinition, define, listElements } from "./ConfigDefinition.
 
 const PER_BROKER = { mutability: "per-broker" } as const
 
-/** The type is only checked: the format of a store is detected from its content. */
+const DETECTED = "Kept for Kafka's tools; the format of a store (PEM, PKCS12 or JKS) is detected from its content."
 const STORE_TYPE = {
   ...PER_BROKER,
   check: (text: string) => (/^(PEM|PKCS12|JKS)$/i.test(text) ? undefined : "String must be one of: PEM, PKCS12, JKS")
@@ -17,7 +17,7 @@ const protocolsProblem = (text: string): string | undefined => {
 }
 
 export const TLS_CONFIGS: ReadonlyArray<ConfigDefinition> = [
-  define("ssl.keystore.type", "string", "PEM", "What ssl.keystore.location holds.", STORE_TYPE),
+  define("ssl.keystore.type", "string", "PEM", DETECTED, STORE_TYPE),
   define(
     "ssl.keystore.location",
     "string",
@@ -29,7 +29,7 @@ export const TLS_CONFIGS: ReadonlyArray<ConfigDefinition> = [
   define("ssl.keystore.certificate.chain", "password", null, "The certificates themselves, as PEM.", PER_BROKER),
   define("ssl.keystore.key", "password", null, "The key itself, as PEM.", PER_BROKER),
   define("ssl.key.password", "password", null, "The password of an encrypted key.", PER_BROKER),
-  define("ssl.truststore.type", "string", "PEM", "What ssl.truststore.location holds.", STORE_TYPE),
+  define("ssl.truststore.type", "string", "PEM", DETECTED, STORE_TYPE),
   define(
     "ssl.truststore.location",
     "string",
