@@ -76,7 +76,7 @@ export const runningAt = (name: string, address: string): Running => {
 
 type Settings = Readonly<Record<string, string>>
 
-const SCRIPTS_PORT = 19_092
+export const SCRIPTS_PORT = 19_092
 
 export const startKafka = async (
   script: string,

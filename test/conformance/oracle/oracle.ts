@@ -10,6 +10,7 @@
  *   --nodes 3         two clusters instead, and what is asked of them (see Nodes.ts); --only transactions: no more than those
  *   --access          both with an authorizer: every API under no, some and all rights (see Access.ts)
  *   --access --scram  the same with users who log in by SCRAM (see Logins.ts), on brokers that are started here
+ *   --listeners       listeners with different security: who is served on which (see Listeners.ts)
  *   --write-docs      writes docs/oracle.md, asks nobody
  *
  * Exit code 0: no difference without a reason, or no Kafka to ask; 1: a difference; 2: the command makes no sense.
@@ -20,6 +21,7 @@ import { AUTHORIZED, playAccess } from "./Access.ts"
 import { type Running, runningAt, startKafka, startOurs } from "./Brokers.ts"
 import { DOCUMENT_PATH, renderDocument } from "./Document.ts"
 import { Findings } from "./Findings.ts"
+import { playListeners } from "./Listeners.ts"
 import { playNodes } from "./Nodes.ts"
 import { renderReport } from "./Report.ts"
 import { playSeed } from "./Script.ts"
@@ -39,6 +41,7 @@ const parse = () =>
       nodes: { type: "string", default: "1" },
       access: { type: "boolean", default: false },
       scram: { type: "boolean", default: false },
+      listeners: { type: "boolean", default: false },
       trace: { type: "string" },
       "write-docs": { type: "boolean", default: false }
     }
@@ -78,6 +81,11 @@ const main = async (): Promise<boolean> => {
   if (given["write-docs"]) {
     writeFileSync(DOCUMENT_PATH, renderDocument())
     return true
+  }
+  if (given.listeners) {
+    const script = given.peer ?? process.env.KAFKA_PEER_SCRIPT
+    if (script === undefined) throw new Error("--listeners starts its own Kafka: set KAFKA_PEER_SCRIPT")
+    return playListeners(script, say)
   }
   const [first, count, requests] = [
     number("seed", given.seed),
