@@ -9,6 +9,7 @@ import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
+import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { logIn } from "@chronik-effect/server/client/kafka/ClientLogin.ts"
@@ -116,6 +117,26 @@ describe("each listener has its own", () => {
     expect(await servedBy(portOf(broker, "B"), "b-client.pem")).toBe(serialOf("b-broker.pem"))
   })
 
+  it("entries in DescribeConfigs, without secrets", async () => {
+    await using broker = await startWith(
+      { ADMINS: "PLAINTEXT", SECURE: "SSL" },
+      {
+        "ssl.keystore.location": path("a-broker.pem"),
+        "listener.name.secure.ssl.client.auth": "required",
+        "listener.name.secure.ssl.key.password": "hunter2"
+      }
+    )
+    const { brokers } = await ask(broker.port, MetadataApi, { topics: [] })
+    const resources = [{ resourceType: 4, resourceName: String(brokers[0]!.nodeId), configurationKeys: null }]
+    const { configs } = (await ask(broker.port, DescribeConfigsApi, { resources })).results[0]!
+    expect(
+      configs.filter(({ name }) => name.startsWith("listener.name.")).map(({ name, value }) => [name, value])
+    ).toEqual([
+      ["listener.name.secure.ssl.client.auth", "required"],
+      ["listener.name.secure.ssl.key.password", null]
+    ])
+  })
+
   it("mechanisms and users", async () => {
     await using broker = await startWith(
       { ADMINS: "PLAINTEXT", IN: "SASL_PLAINTEXT", OUT: "SASL_PLAINTEXT" },
@@ -216,7 +237,10 @@ it("renews a key store by AlterConfigs, rejects a bad one, and keeps the new one
   const start = () =>
     startWith(
       { ADMINS: "PLAINTEXT", SECURE: "SSL" },
-      { "ssl.keystore.location": path("a-broker.pem") },
+      {
+        "ssl.keystore.location": path("a-broker.pem"),
+        "listener.name.secure.ssl.truststore.location": path("a-ca.pem")
+      },
       { dataDir: path("data") }
     )
   {
@@ -238,6 +262,8 @@ it("renews a key store by AlterConfigs, rejects a bad one, and keeps the new one
       [KEY, path("b-client.pem"), "ssl.allow.dn.changes"],
       [KEY, path("b-narrow.pem"), "ssl.allow.san.changes"],
       [KEY, directory, "must name a file"],
+      ["listener.name.secure.ssl.truststore.location", "", "public authorities"],
+      ["listener.name.secure.ssl.truststore.certificates", read("b-ca.pem"), "has both"],
       ["ssl.keystore.location", path("b-broker.pem"), `Write ${KEY}`],
       ["listener.name.secure.ssl.client.auth", "required", "cannot be changed at run time"]
     ] as const) {

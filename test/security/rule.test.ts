@@ -10,6 +10,7 @@ import { makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { startBroker } from "chronik-effect/testing"
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
+import { restrictsClients } from "../../packages/cli/src/settings/Protection.ts"
 import { settle } from "../../packages/cli/src/settings/Sources.ts"
 
 const KEYS = readFileSync(new URL("kafkaBrokerKeys.txt", import.meta.url), "utf8")
@@ -145,6 +146,18 @@ describe("settings together", () => {
     )
     const { values } = settled({ set: [LISTENERS], env: { CHRONIK_TLS_CLIENT_CA: "ca.pem" } })
     expect(values.broker.get("listener.name.sasl_ssl.ssl.client.auth")).toBe("required")
+  })
+
+  it("see a protection that a placeholder switches on, and keep a secret's placeholder for the start", () => {
+    const text = [
+      "config.providers=env",
+      "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+      ...["listeners", "ssl.client.auth", "ssl.key.password"].map((name) => `${name}=\${env:${name}}`)
+    ].join("\n")
+    const env = { listeners: "SSL://:1", "ssl.client.auth": "required", "ssl.key.password": "hunter2" }
+    const { values } = settled({ file: "a.properties", text, env })
+    expect(restrictsClients(values)).toBe(true)
+    expect([...values.broker.values()]).not.toContain("hunter2")
   })
 
   it("do not leave a node with one role alone, or peers in plaintext that should speak TLS", () => {

@@ -11,7 +11,8 @@ const HEAD = `# Differences from Apache Kafka
 \`npm run oracle\` sends the same seeded script of requests to Apache Kafka 4.3.1 and to chronik-effect and compares the
 answers field by field, modulo ids, times, endpoints, throttle times and wording; \`npm run oracle -- --nodes 3\` asks two clusters what only
 clusters can be asked, with a node killed at the end; \`--access\` gives both an authorizer and asks every API with no, some and all rights,
-\`--access --scram\` as users who log in by SCRAM. Seeds with an even number are played with \`transaction.version\` 1. Each difference
+\`--access --scram\` as users who log in by SCRAM; \`--listeners\` tries each certificate and user on five listeners with different
+security. Seeds with an even number are played with \`transaction.version\` 1. Each difference
 that is left is listed here with its reason; any other one fails the command. This page is made of the table in
 \`test/conformance/oracle/Differences.ts\` by \`npm run oracle -- --write-docs\`; a test checks that it is up to date.
 

@@ -1,12 +1,28 @@
 /** Listeners and broker configs that can only be judged together, when all sources have been read. */
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
+import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { reviewBroker } from "@chronik-effect/server/config/BrokerReview.ts"
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
 import { didYouMean } from "../args/Suggest.ts"
+import { isSecret } from "./BrokerSettings.ts"
 import type { Settling } from "./Settling.ts"
+
+/**
+ * Resolves the placeholders of all values that are not secret, so that later checks see which protections are on. Secrets are resolved when
+ * the node starts. `checkListeners` reports a placeholder that cannot be resolved.
+ */
+export function resolveOpenValues({ draft: { broker }, surroundings }: Settling): void {
+  for (const [name, text] of broker) {
+    if (isSecret(name)) continue
+    broker.set(
+      name,
+      Result.getOrElse(resolvePlaceholders(name, text, broker, surroundings), () => text)
+    )
+  }
+}
 
 export function checkListeners(values: NodeConfigValues, settling: Settling): void {
   const { draft, origins, problems, warnings } = settling

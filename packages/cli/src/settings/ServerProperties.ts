@@ -48,7 +48,7 @@ function applyListeners(all: ReadonlyMap<string, KafkaProperty>, source: string,
   }
 }
 
-/** Their values are needed at once. Placeholders in all others are resolved when the node starts. */
+/** Their values are needed at once. Placeholders in all others are resolved when all sources have been read. */
 const EARLY_KEYS = [...LISTENER_KEYS, "log.dirs", "log.dir", "node.id", "broker.id"]
 
 function resolveEarly(properties: Map<string, KafkaProperty>, { draft, surroundings }: Settling): void {

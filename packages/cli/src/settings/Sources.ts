@@ -13,7 +13,7 @@ import { usage } from "../CliFailure.ts"
 import { adminOf } from "./AdminChecks.ts"
 import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret } from "./BrokerSettings.ts"
 import { fileText } from "./FileText.ts"
-import { checkListeners } from "./ListenerChecks.ts"
+import { checkListeners, resolveOpenValues } from "./ListenerChecks.ts"
 import { applyOtelVariables } from "./OtelVariables.ts"
 import { checkPeers, peerHostOf, secretsOf } from "./PeerChecks.ts"
 import { areProperties } from "./Properties.ts"
@@ -51,6 +51,7 @@ export function settle(input: SourceInput): Settled {
   applyEnvironment(input.env, settling)
   applyFlags(input.flags, settling)
   applyOtelVariables(input.env, settling)
+  resolveOpenValues(settling)
   const { clusterSecretFile, previousClusterSecretFile, adminHost, adminPort, adminKeyFile, ...settled } =
     settling.draft
   if (settled.dataDir !== undefined) settled.dataDir = atHome(settled.dataDir, input.env)

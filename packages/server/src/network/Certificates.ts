@@ -5,6 +5,7 @@ import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/s
 import { type SubjectMapping, subjectMapping } from "@chronik-effect/core/security/SubjectMapping.ts"
 import { Effect, Result } from "effect"
 import { usesTls } from "../config/Listeners.ts"
+import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import type { ClientTls } from "../io/NetClient.ts"
 import {
@@ -12,6 +13,7 @@ import {
   type ClientCertificates,
   makeTlsServer,
   refusalOf,
+  type TlsFiles,
   type TlsServer
 } from "../io/TlsServer.ts"
 
@@ -59,16 +61,16 @@ const certificatesOf = Effect.fnUntraced(function* (
   listener: string,
   clients: ClientCertificates
 ) {
-  const { checkNames, checkValidity, storeReader } = yield* Effect.promise(() => import("./Stores.ts"))
+  const { checkChange, checkValidity, storeReader } = yield* Effect.promise(() => import("./Stores.ts"))
   const run = Effect.runForkWith(yield* Effect.context<never>())
   const { liveStores } = config
   const view = listenerView(config.broker, listener)
   const mapping = subjectMapping(view.text("ssl.principal.mapping.rules") ?? "DEFAULT")
   if (Result.isFailure(mapping)) return yield* new CertificateRefused({ reason: mapping.failure, remedy: "" })
-  let reader = { values: liveStores.values, read: storeReader(config, listener, liveStores.values) }
+  let reader: { readonly values: StoreValues; readonly read: () => TlsFiles } | undefined
   const read = () => {
     const { values } = liveStores
-    if (values !== reader.values) reader = { values, read: storeReader(config, listener, values) }
+    if (values !== reader?.values) reader = { values, read: storeReader(config, listener, values) }
     return reader.read()
   }
   const warn = (sentence: string) => void run(Effect.logWarning(sentence))
@@ -76,13 +78,12 @@ const certificatesOf = Effect.fnUntraced(function* (
     try: () => makeTlsServer({ read, clients, warn, checkRenewal: checkValidity, generation: () => liveStores.values }),
     catch: refusalOf
   })
-  const ownOf = (values: ReadonlyMap<string, string>) =>
-    [...values].filter(([key]) => key.startsWith(listenerKey(listener, "")))
+  const ownOf = (values: StoreValues) => [...values].filter(([key]) => key.startsWith(listenerKey(listener, "")))
   liveStores.checks.add((values) => {
     if (ownOf(values).length + ownOf(liveStores.values).length === 0) return undefined
     const tried = Result.try(() => {
       const next = storeReader(config, listener, values)()
-      checkNames(view, server.settings(), next)
+      checkChange(view, server.settings(), next)
       server.check(next)
     })
     return Result.isFailure(tried) ? refusalOf(tried.failure).message : undefined

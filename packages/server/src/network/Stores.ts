@@ -31,6 +31,9 @@ const sourceOf = (
   location: string,
   file = view.text(location)
 ): Source | undefined => {
+  if (view.dynamicOwn.get(location) && view.dynamicOwn.get(inline)) {
+    throw refuse(`its listener has both ${inline} and ${location}.`, "Remove one of them.")
+  }
   const text = view.dynamicOwn.get(location) && !view.dynamicOwn.has(inline) ? undefined : view.text(inline)
   if (!text) return file ? { name: file, bytes: bytesOfFile(file) } : undefined
   const bytes = Buffer.from(text)
@@ -101,7 +104,7 @@ const protocolsOf = (view: BrokerConfig): TlsFiles => {
 const viewOf = ({ broker }: NodeConfigShape, listener: string, live: StoreValues): BrokerConfig =>
   listenerView(new BrokerConfig(broker.profile, new Map([...broker.staticValues, ...live])), listener)
 
-/** `listener` is empty for the settings without a prefix. The result throws if the stores cannot be used. */
+/** `listener` is empty for the settings without a prefix. This function and its result throw if the stores cannot be used. */
 export const storeReader = (config: NodeConfigShape, listener: string, live: StoreValues): (() => TlsFiles) => {
   const view = viewOf(config, listener, live)
   const keyFile = view.dynamicOwn.has("ssl.keystore.location") ? undefined : config.tlsKeyFile
@@ -131,8 +134,11 @@ export const checkValidity = (current: TlsFiles, next: TlsFiles): void => {
   }
 }
 
-/** Kafka's checks of a key store that is set at run time. */
-export const checkNames = (view: BrokerConfig, current: TlsFiles, next: TlsFiles): void => {
+/** Checks stores that are set at run time. The checks of names are Kafka's. */
+export const checkChange = (view: BrokerConfig, current: TlsFiles, next: TlsFiles): void => {
+  if (current.ca !== undefined && next.ca === undefined) {
+    throw refuse("without a trust store the listener would trust the public authorities.", "Set another trust store.")
+  }
   const [before, after] = [namesOf(current.cert!), namesOf(next.cert!)]
   if (before.subject !== after.subject && !view.boolean("ssl.allow.dn.changes")) {
     throw refuse(

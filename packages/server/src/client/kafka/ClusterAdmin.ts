@@ -4,6 +4,7 @@
  * Made of what any broker answers (DescribeCluster, Metadata, DescribeQuorum, ListPartitionReassignments); what a cluster does not offer is left
  * out of the answer, not guessed.
  */
+import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { type PlacedPartition, spread } from "@chronik-effect/core/metadata/Spread.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
@@ -176,7 +177,8 @@ const openIn = (of: (name: string) => string): ReadonlyArray<string> => {
     .split(",")
     .filter((listener) => {
       const [, name = "", host = ""] = /^(.*?):\/\/\[?(.*?)\]?:\d+$/.exec(listener) ?? []
-      return isOpen({ host, protocol: protocols.get(name) ?? name }, of("ssl.client.auth"))
+      const protocol = protocols.get(name) ?? name
+      return isOpen({ host, protocol }, clientAuthOf({ text: of }, { name, protocol }))
     })
 }
 
