@@ -12,6 +12,8 @@ interface KeptSeed extends Job {
 }
 
 const FIRST_SEEDS = 25
+/** Faults that did not exist when the seeds were kept. */
+const ADDED_LATER = ["lagsInMove=false"]
 
 const kept = JSON.parse(readFileSync(new URL("./seeds.json", import.meta.url), "utf8")) as ReadonlyArray<KeptSeed>
 const run = await loadWorld(DEFAULT_WORLD)
@@ -27,7 +29,8 @@ describe("a kept seed", () => {
     for (const { why } of kept) expect(why.length).toBeGreaterThan(10)
     expect(new Set(kept.map(({ seed, sets }) => `${seed} ${sets.join(" ")}`)).size).toBe(kept.length)
   })
-  for (const { seed, sets, why } of kept) it(`${seed}: ${why}`, () => expectToPass({ seed, sets }))
+  for (const { seed, sets, why } of kept)
+    it(`${seed}: ${why}`, () => expectToPass({ seed, sets: [...ADDED_LATER, ...sets] }))
 })
 
 describe("the first seeds", () => {

@@ -13,6 +13,7 @@ import { DiskModel } from "./DiskModel.ts"
 import { ElectionSafety } from "./ElectionSafety.ts"
 import { Linearizability } from "./Linearizability.ts"
 import { LogMatching } from "./LogMatching.ts"
+import { Majorities } from "./Majorities.ts"
 import { PartitionCommits } from "./PartitionCommits.ts"
 import { RaftCommits } from "./RaftCommits.ts"
 
@@ -32,6 +33,7 @@ export const allCheckers = (
     // What is committed is known before clients hear of it.
     new PartitionCommits(disks, logs, world.cover),
     new Confirmations(disks, logs, world.cover),
+    new Majorities(disks, logs),
     new ControllerDecisions(disks, options, world.nowMs),
     new Deletions(world.cover),
     new AcknowledgedRecords(logs),

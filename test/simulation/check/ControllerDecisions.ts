@@ -27,6 +27,7 @@ const LINK_BIASES: ReadonlyArray<Options["bias"]> = ["isolateLeader", "isolateRe
 const isQuick = (options: Options): boolean =>
   options.lossChance + options.tailChance + options.membershipEveryMs + options.wipesMax === 0 &&
   !options.wipesInMove &&
+  !options.lagsInMove &&
   !options.removesNode &&
   options.delayMs + options.jitterMs <= 3 &&
   // A node that starts is heard when its registration is committed.

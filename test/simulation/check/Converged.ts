@@ -86,14 +86,14 @@ const imagesMissing = (nodes: ReadonlyArray<NodeView>): string | undefined => {
 // --- partitions
 
 /**
- * Of whose counted disks no majority is left: nobody may be elected (rule 26) and nothing is lost. It comes when a disk is lost
- * while a removal is under way and before anybody has missed its node.
+ * Fewer than half of its counted disks are left, so no election is safe (rule 26). Half of them are enough: one of two replicas must
+ * take over by itself (rule 36).
  */
 const isBeyondRepair = (view: ClusterView, { replicas, directories, adding }: PartitionImage): boolean => {
   const counted = replicas.map((node, i) => ({ node, directoryId: directories[i]! }))
   const votes = counted.filter(({ node }) => !adding.includes(node))
   const intact = votes.filter(({ node, directoryId }) => view.node(node).directoryId === directoryId)
-  return intact.length * 2 <= votes.length
+  return intact.length * 2 < votes.length
 }
 
 const assignmentMissing = (

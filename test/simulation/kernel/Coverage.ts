@@ -71,7 +71,7 @@ export const EXPECTED_STATES: ReadonlyArray<string> = [
   ...prefixed(
     "fault.",
     "crash crashAll restart pause wipe oneWay partition isolate bridge ring slowLink reset slowDisk figure8 " +
-      "isolateReassigned muteLeader wipeInMove death"
+      "isolateReassigned muteLeader wipeInMove death lagInShrink lagInGrowth wipeAfterMove"
   ),
   "operator.a node is drained",
   "operator.a node is given up",
@@ -93,7 +93,7 @@ export const SERVER_STATES: ReadonlyArray<string> = [
   ...prefixed(
     "fault.",
     "crash crashAll restart pause oneWay partition isolate bridge ring slowLink reset slowDisk figure8 muteLeader " +
-      "wipe wipeInMove death fullDisk brokenDisk clientReset clientCut clockSet"
+      "wipe wipeInMove lagInShrink lagInGrowth wipeAfterMove death fullDisk brokenDisk clientReset clientCut clockSet"
   )
 ]
 

@@ -155,6 +155,8 @@ export interface Options {
   readonly pollsStatus: boolean
   /** A disk is lost while a partition is on its way to other replicas. */
   readonly wipesInMove: boolean
+  /** A replica lags while its set shrinks or grows, and then a disk of the new set is lost (`LaggingMove`). */
+  readonly lagsInMove: boolean
   /** An operator removes a node, and later takes it in again with an empty disk. */
   readonly removesNode: boolean
   /** That node has died for good before; otherwise it is drained while it lives. */
@@ -375,6 +377,7 @@ const drawFaults = (from: Sources) => {
     pollsStatus: from.chance("pollsStatus", 0.4),
     wipesInMove: from.chance("wipesInMove", 0.25),
     damageEveryMs: from.some("damageEveryMs", 0.3, 50, 600),
+    lagsInMove: from.chance("lagsInMove", 0.3),
     removesNode: from.chance("removesNode", 0.15),
     removesDead: from.chance("removesDead", 0.5)
   }

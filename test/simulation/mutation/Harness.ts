@@ -24,7 +24,13 @@ const SCENARIO_WORLD = new URL("./ScenarioWorld.ts", import.meta.url).pathname
 const SCENE_WORLD = new URL("../server/scenes/all.ts", import.meta.url).pathname
 const CHUNK = 25
 /** A mutation that needs these says so: they take the place of other faults, and make a run longer. */
-const UNLESS_ASKED = ["damageEveryMs=0", "pollsStatus=false", "wipesInMove=false", "removesNode=false"]
+const UNLESS_ASKED = [
+  "damageEveryMs=0",
+  "pollsStatus=false",
+  "wipesInMove=false",
+  "lagsInMove=false",
+  "removesNode=false"
+]
 
 const firstFailure = async (
   world: string,

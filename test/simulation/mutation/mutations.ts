@@ -6,6 +6,7 @@ import type { Mutation } from "./Mutation.ts"
 import { CONTROLLER_MUTATIONS } from "./mutations/controller.ts"
 import { KEPT_MUTATIONS } from "./mutations/kept.ts"
 import { METADATA_MUTATIONS } from "./mutations/metadata.ts"
+import { MOVE_MUTATIONS } from "./mutations/moves.ts"
 import { RAFT_MUTATIONS } from "./mutations/raft.ts"
 import { REPLICATION_MUTATIONS } from "./mutations/replication.ts"
 
@@ -14,5 +15,6 @@ export const MUTATIONS: ReadonlyArray<Mutation> = [
   ...REPLICATION_MUTATIONS,
   ...CONTROLLER_MUTATIONS,
   ...METADATA_MUTATIONS,
+  ...MOVE_MUTATIONS,
   ...KEPT_MUTATIONS
 ]

@@ -4,12 +4,15 @@
  *
  * A removal is brought to its end also after the world has healed.
  */
+
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
 import type { MetadataImage, PartitionImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import { type Standing, standingCommand, standingOf } from "../../../packages/core/src/metadata/Standing.ts"
 import { exponential, uniform } from "../kernel/Draw.ts"
 import type { Faults } from "../kernel/Faults.ts"
 import type { Kernel } from "../kernel/Kernel.ts"
+import { hasLaggingMove, LaggingMove } from "../kernel/LaggingMove.ts"
+import { dataTopics } from "../workload/Workload.ts"
 import type { SimNode } from "./SimNode.ts"
 import { votersSpare } from "./Wiping.ts"
 
@@ -41,7 +44,7 @@ export class Losses {
 
   /** No other disk may be lost in this run. */
   get acts(): boolean {
-    return this.#removes || this.#wipes
+    return this.#removes || this.#wipes || hasLaggingMove(this.#kernel.options)
   }
 
   /** An operator who removes members does not know at once which disks are lost. */
@@ -68,6 +71,17 @@ export class Losses {
   }
 
   start(): void {
+    new LaggingMove(this.#kernel, this.#faults, {
+      topic: dataTopics(this.#kernel.options)[0]!,
+      image: () => this.#controller?.image,
+      reassign: ({ topicId }, partition, target) =>
+        this.#controller?.request(
+          { _tag: "Operator", order: { _tag: "Reassign", topicId, partition, target } },
+          () => {}
+        ),
+      votersSpare: (node) => votersSpare(this.#nodes, node),
+      wipe: (node, downMs) => this.#wipeFor(this.#nodes[node - 1]!, downMs)
+    }).start()
     if (this.#wipes) this.#atSomeTime("fault wipeInMove", (random) => this.#wipeInMove(random))
     if (this.#removes) this.#atSomeTime("removal", (random) => this.#beginRemoval(random))
   }
@@ -101,11 +115,15 @@ export class Losses {
     const node = this.#nodes[random.pick(among) - 1]!
     if (!votersSpare(this.#nodes, node.node)) return false
     this.#faults.note("wipeInMove", `wipe node ${node.node} while replicas move`)
+    this.#wipeFor(node, exponential(random, this.#kernel.options.downMs))
+    return true
+  }
+
+  #wipeFor(node: SimNode, downMs: number): void {
     this.#wipe(node)
-    this.#faults.lasts(exponential(random, this.#kernel.options.downMs), () => {
+    this.#faults.lasts(downMs, () => {
       if (!node.up && this.retired !== node.node) node.start()
     })
-    return true
   }
 
   #beginRemoval(random: Prng): boolean {
@@ -161,7 +179,7 @@ export class Losses {
     return partitionsOf(image).some(({ replicas, directories, adding, target }) => {
       const counted = replicas.filter((one) => !adding.includes(one))
       const intact = counted.filter((one) => this.#nodes[one - 1]!.directoryId === directories[replicas.indexOf(one)])
-      return [...replicas, ...target].includes(node) && intact.length * 2 <= counted.length && this.#isLate
+      return [...replicas, ...target].includes(node) && intact.length * 2 < counted.length && this.#isLate
     })
   }
 

@@ -2,6 +2,8 @@
  * What replicas hold and believe, looked at from outside after each event of their node: what a client would notice only after further
  * misfortunes. It keeps its own account of what was durable and committed, and takes no machine's word for it.
  */
+import type { PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { countedReplicas } from "@chronik-effect/core/metadata/Replicas.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import type { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Violation } from "../check/Checker.ts"
@@ -14,11 +16,15 @@ interface Held {
   promised: number
   /** The newest one that `onPromise` has heard of. */
   told: number
+  /** The log end when it was seen last. */
+  end: number
 }
 
 /** Of one partition: up to where some leader has said that it is committed. */
 interface Committed {
   offset: number
+  /** An unclean election may have lost a part of it. */
+  unclean: boolean
 }
 
 /** The accounts that concern one replica in one process. */
@@ -27,6 +33,7 @@ interface Watched {
   readonly committed: Committed
   /** When it was looked at last. */
   leads: boolean
+  configVersion: number
 }
 
 const entryOf = <A>(all: Map<string, A>, key: string, first: A): A => {
@@ -48,11 +55,13 @@ export class ReplicaWatch {
   look(node: number, partitions: Partitions["Service"]): void {
     const hosted = partitions.replication?.hosting.hosted
     if (hosted === undefined) return
-    for (const { replica, shell } of hosted.values()) {
+    for (const { replica, shell, placed } of hosted.values()) {
       const { partition } = shell
       const watched = this.#watched.get(partition) ?? this.#begin(node, partition)
       this.#promises(watched.held, node, partition, replica)
       this.#commits(watched, node, partition)
+      watched.held.end = replica.logEndOffset
+      if (placed !== undefined) this.#majority(watched, partition, placed)
     }
   }
 
@@ -63,9 +72,14 @@ export class ReplicaWatch {
   #begin(node: number, partition: Partition): Watched {
     const { stream } = partition
     const key = `${partition.topicId}/${partition.partition}`
-    const held = entryOf(this.#held, `${node} ${key}`, { stream, promised: -1, told: 0 })
+    const held = entryOf(this.#held, `${node} ${key}`, { stream, promised: -1, told: 0, end: 0 })
     if (held.stream !== stream) Object.assign(held, { stream, promised: -1 })
-    const watched = { held, committed: entryOf(this.#committed, key, { offset: 0 }), leads: false }
+    const watched = {
+      held,
+      committed: entryOf(this.#committed, key, { offset: 0, unclean: false }),
+      leads: false,
+      configVersion: 0
+    }
     this.#watched.set(partition, watched)
     return watched
   }
@@ -86,6 +100,25 @@ export class ReplicaWatch {
     }
     // Nothing is on its way to the disk.
     if (memory === 0) held.promised = promised
+  }
+
+  /** Rule 36, when a leader applies a new set. A replica without an account has lost its disk, and counts as a holder. */
+  #majority(
+    watched: Watched,
+    { topic, topicId, partition, leads, highWatermark }: Partition,
+    placed: PartitionImage
+  ): void {
+    const { committed } = watched
+    committed.unclean ||= placed.unclean
+    const isNew = placed.configVersion > watched.configVersion
+    watched.configVersion = placed.configVersion
+    if (!isNew || !leads || committed.unclean) return
+    const counted = countedReplicas(placed).map(({ node }) => node)
+    const endAt = (node: number) => this.#held.get(`${node} ${topicId}/${partition}`)?.end ?? Number.POSITIVE_INFINITY
+    const holding = counted.filter((node) => endAt(node) >= highWatermark)
+    if (holding.length * 2 > counted.length) return
+    const what = `is committed up to ${highWatermark}, which only nodes ${holding} of ${counted} hold`
+    throw new Violation("committed-on-a-minority", `${topic}/${partition} ${what}`)
   }
 
   #commits(watched: Watched, node: number, { topic, partition, leads, highWatermark }: Partition): void {

@@ -14,6 +14,8 @@ interface KeptSeed extends Job {
 }
 
 const FIRST_SEEDS = 8
+/** Faults that did not exist when the seeds were kept. */
+const ADDED_LATER = ["damageEveryMs=0", "lagsInMove=false"]
 const FOUR_CALM = ["voters=4", "observers=0", "replicationFactor=3", "faultEveryMs=0", "bias=none", "safetyMs=500"]
 const SIMULATE = new URL("../simulate.ts", import.meta.url).pathname
 
@@ -60,16 +62,24 @@ describe("seeds", () => {
   it("one passes in which a node loses its disk", () => {
     const faults = ["faultEveryMs=1000", "crashWeight=0", "crashAllWeight=0", "wipeWeight=5", "wipesMax=1"]
     const sets = ["voters=3", "replicationFactor=3", "reassignEveryMs=0", "removesNode=false", "bias=none", ...faults]
-    expect(pass({ seed: 1, sets: ["damageEveryMs=0", ...sets] }).coverage).toMatchObject({ "fault.wipe": 1 })
+    expect(pass({ seed: 1, sets: [...ADDED_LATER, ...sets] }).coverage).toMatchObject({ "fault.wipe": 1 })
   })
   it("one passes in which a disk is lost while a node is drained", () => {
     const sets = [...FOUR_CALM, "removesNode=true", "removesDead=false", "wipesInMove=true"]
     const counts = { "fault.wipeInMove": 1, "operator.a node is drained": 1, "operator.a node is taken in again": 1 }
     expect(pass({ seed: 1, sets }).coverage).toMatchObject(counts)
   })
+  it("one passes in which a replica lags in a move and a disk is lost after it", () => {
+    const alone = ["wipesInMove=false", "removesNode=false", "membershipEveryMs=0", "uncleanElections=false"]
+    const { coverage } = pass({
+      seed: 1,
+      sets: [...FOUR_CALM, ...ADDED_LATER, ...alone, "lagsInMove=true", "safetyMs=1500"]
+    })
+    expect(coverage).toMatchObject({ "fault.wipeAfterMove": 1 })
+  })
   it("one passes in which a dead node is given up", () => {
     const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, "removesNode=true", "removesDead=true"] })
     expect(coverage).toMatchObject({ "operator.a node is given up": 1, "operator.a node is taken in again": 1 })
   })
-  it.each(kept)("$seed passes: $why", ({ seed, sets }) => void pass({ seed, sets: ["damageEveryMs=0", ...sets] }))
+  it.each(kept)("$seed passes: $why", ({ seed, sets }) => void pass({ seed, sets: [...ADDED_LATER, ...sets] }))
 })

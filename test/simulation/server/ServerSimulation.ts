@@ -124,6 +124,7 @@ class Run {
     }
     this.#wiping.start()
     this.#damage.start()
+    this.#wiping.startLaggingMove(this.#clients)
     if (this.#workload.topicsMade()) this.#removal.start()
     this.#run(this.#kernel.nowMs() + this.#kernel.options.safetyMs)
     const endMs = this.#kernel.nowMs() + REMOVAL_MS

@@ -2,19 +2,21 @@
  * Which disk of the server's nodes may be lost without breaking a promise, and its loss in the middle of a move: one a run, and one that
  * every quorum can spare (rule 18).
  *
- * On its way to fewer than three replicas the controller may count on a disk of whose loss it has not heard, and be left with two of
- * which one is gone (`docs/replication.md`, "What this cannot repair"). So where a disk is to be lost no such move is asked for until it
- * has heard.
+ * With `wipesInMove` or a dead node, moves go to three replicas or more until the controller knows of the loss. `LaggingMove` loses a
+ * disk of two.
  */
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { countedReplicas, majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
+import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { Context } from "effect"
+import { Context, Effect } from "effect"
 import { exponential, uniform } from "../kernel/Draw.ts"
 import type { Faults } from "../kernel/Faults.ts"
+import { hasLaggingMove, LaggingMove } from "../kernel/LaggingMove.ts"
 import type { Options } from "../kernel/Options.ts"
-import type { ServerCluster } from "./ServerCluster.ts"
+import type { ClientWorld } from "./clients/ClientWorld.ts"
+import type { Client, ServerCluster } from "./ServerCluster.ts"
 import type { ServerNode } from "./ServerNode.ts"
 import type { ServerRoles } from "./ServerRoles.ts"
 
@@ -46,6 +48,7 @@ export const drawsDamage = (options: Options): boolean =>
 /** The fewest replicas that an operator may ask for now. */
 export const fewestReplicas = ({ kernel: { options }, nodes }: ServerCluster): number => {
   if (drawsDamage(options)) return SPARING
+  if (hasLaggingMove(options)) return 2
   const loses = options.wipesInMove || (options.removesNode && options.removesDead)
   if (!loses || options.replicationFactor < SPARING) return 1
   // A node serves when its registration is committed.
@@ -71,8 +74,13 @@ export class ServerWiping {
 
   /** In a run in which nobody moves anything. */
   mayWipeAtRest(): boolean {
-    const { reassignEveryMs, removesNode } = this.#cluster.kernel.options
-    return reassignEveryMs === 0 && !removesNode && this.#allSpareOne(() => false)
+    const { options } = this.#cluster.kernel
+    return (
+      options.reassignEveryMs === 0 &&
+      !options.removesNode &&
+      !hasLaggingMove(options) &&
+      this.#allSpareOne(() => false)
+    )
   }
 
   /** For good. Of two replicas the other one is enough when nothing changes their set (I5). */
@@ -97,6 +105,24 @@ export class ServerWiping {
     )
   }
 
+  startLaggingMove(world: ClientWorld): void {
+    const cluster = this.#cluster
+    let client: Client | undefined
+    new LaggingMove(cluster.kernel, this.#faults, {
+      topic: world.places[0]!.topic,
+      image: () => {
+        const controller = controllerOf(cluster)
+        return controller && imageAt(controller)
+      },
+      reassign: ({ name }, partition, target) => {
+        client ??= cluster.makeClient()
+        client.run(Effect.flatMap(world.kafka(), (kafka) => reassign(kafka, name, [partition], target)))
+      },
+      votersSpare: () => cluster.serves && !cluster.wiped && cluster.nodes.every((node) => canSpareOne(votersAt(node))),
+      wipe: (node, downMs) => this.#wipeFor(node, downMs)
+    }).start()
+  }
+
   /** From some moment of the run on it waits for a move, an operator's or that of a node that is drained. */
   start(): void {
     const { kernel, nodes } = this.#cluster
@@ -113,14 +139,15 @@ export class ServerWiping {
       }
       const { replicas, target, adding, leader } = random.pick(moving)
       const among = [...replicas, ...target, ...adding, leader, controller!.node].filter((node) => node > 0)
-      this.#wipeFor(random.pick(among), exponential(random, downMs))
+      const node = random.pick(among)
+      this.#faults.note("wipeInMove", `wipe node ${node} while replicas move`)
+      this.#wipeFor(node, exponential(random, downMs))
     }
     this.#faults.later(uniform(random, 0, safetyMs / 2), look)
   }
 
   #wipeFor(number: number, downMs: number): void {
     const node = this.#cluster.node(number)
-    this.#faults.note("wipeInMove", `wipe node ${number} while replicas move`)
     this.#cluster.crash(number)
     this.wipe(number)
     this.#faults.lasts(downMs, () => {

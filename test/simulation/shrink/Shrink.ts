@@ -73,6 +73,7 @@ const PLAIN: ReadonlyArray<string> = [
   "uncleanElections=false",
   "damageEveryMs=0",
   "wipesInMove=false",
+  "lagsInMove=false",
   "removesNode=false"
 ]
 

@@ -1,15 +1,6 @@
 /** Bugs planted in the controller (`core/controller`). */
 import type { Mutation } from "../Mutation.ts"
-import {
-  CONTROLLER_DIES,
-  CRASHES,
-  CUT_OFF,
-  DEAD_REMOVED,
-  MAJORITY_LOST,
-  NO_FAULTS,
-  QUICK,
-  REASSIGNED
-} from "./settings.ts"
+import { CONTROLLER_DIES, CRASHES, CUT_OFF, MAJORITY_LOST, NO_FAULTS, QUICK, REASSIGNED } from "./settings.ts"
 
 const CONTROLLER = "packages/core/src/controller"
 const METADATA = "packages/core/src/metadata"
@@ -230,14 +221,9 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     file: `${CONTROLLER}/Elections.ts`,
     find: "remaining >= majority || settledVersion !== image.configVersion",
     replace: "remaining >= majority || settledVersion < 0",
-    seedsMax: 400,
-    sets: [
-      ...DEAD_REMOVED,
-      "reassignEveryMs=60",
-      "faultEveryMs=150",
-      "slowLinkWeight=1",
-      "slowDiskWeight=1",
-      "oneWayWeight=1"
-    ]
+    // Since rule 36 an even set is unconfirmed only while a node of an earlier release is registered.
+    scenario: "controller/given-up",
+    seedsMax: 1,
+    sets: []
   }
 ]

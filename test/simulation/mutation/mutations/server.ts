@@ -1,5 +1,7 @@
 /** Bugs of the server's shells and of what stands between them and the machines: sought in runs of the server's own layers. */
+
 import type { Mutation } from "../Mutation.ts"
+import { SERVER_MOVE_MUTATIONS } from "./moves.ts"
 import { STATUS_MUTATIONS } from "./status.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
 
@@ -307,5 +309,6 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     scene: "a node whose removal a snapshot passes over begins anew"
   },
   ...STATUS_MUTATIONS,
+  ...SERVER_MOVE_MUTATIONS,
   ...TRANSACTION_MUTATIONS
 ]

@@ -123,16 +123,3 @@ export const CUT_OFF = [
   "producers=3",
   "idempotentShare=0"
 ]
-
-/** A node dies for good, and an operator removes it. */
-export const DEAD_REMOVED = [
-  ...QUICK,
-  ...NO_FAULTS,
-  "voters=3",
-  "observers=1",
-  "membershipEveryMs=0",
-  "uncleanElections=false",
-  "safetyMs=1000",
-  "removesNode=true",
-  "removesDead=true"
-]

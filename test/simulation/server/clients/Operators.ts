@@ -1,4 +1,5 @@
 /** Whoever runs the cluster while clients work: moves partitions and leaders, deletes records, makes and deletes topics. */
+
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
@@ -12,6 +13,7 @@ import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"
 import { exponential } from "../../kernel/Draw.ts"
+import { hasLaggingMove } from "../../kernel/LaggingMove.ts"
 import { fewestReplicas } from "../ServerWiping.ts"
 import { type ClientWorld, idOf, nameOf, type Place } from "./ClientWorld.ts"
 
@@ -63,6 +65,7 @@ const deleteRecords: Act = (world, kafka, random) => {
 
 /** A fail-over must not bring them back: a majority has let go of them by now. While replicas come and go nobody can say who counts. */
 const checkDeleted = (world: ClientWorld, { topic, partition }: Place, offset: number): void => {
+  if (hasLaggingMove(world.options)) return
   if (world.options.reassignEveryMs > 0 || world.cluster.wiped || world.cluster.leaving !== undefined) return
   const holding = world.cluster.nodes.flatMap(({ node, services }) => {
     const found = services === undefined ? undefined : Context.get(services, Partitions).find(topic, partition)
