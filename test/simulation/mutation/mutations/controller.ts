@@ -89,7 +89,7 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         file: `${CONTROLLER}/Reassignment.ts`,
-        find: `if (!tracked.confirmed && !(step._tag === "Abandon" && tracked.lacking)) return undefined`,
+        find: `if (!tracked.confirmed && !(step._tag === "Abandon" && lacksQuorum)) return undefined`,
         replace: ""
       }
     ],
