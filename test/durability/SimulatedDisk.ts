@@ -114,6 +114,11 @@ export class SimulatedDisk {
     return new SimulatedDisk(seed, survivors(this.#root, this.#namings, loss, new Prng(seed)))
   }
 
+  /** A copy of the volume as a power cut would leave it. This one goes on. */
+  snapshot(loss: Exclude<Loss, "killed">, seed: number): SimulatedDisk {
+    return new SimulatedDisk(seed, survivors(this.#root, this.#namings, loss, new Prng(seed)))
+  }
+
   #answerTheDead(): void {
     for (const sync of this.#pending) sync.done(this.#error("datasync", sync.path, "EIO"))
     this.#pending.clear()

@@ -111,6 +111,27 @@ export const cluster: Command = {
       run: async (parsed) => (await import("./commands/ClusterReset.ts")).reset(parsed)
     },
     {
+      name: "recover",
+      doc: "Turn the survivor of a lost majority into a cluster of one",
+      flags: [
+        { name: "data-dir", value: "DIR", doc: "The data directory of the stopped node" },
+        { name: "execute", doc: "Change the directory; without it, only list what may be lost" },
+        JSON_OUTPUT
+      ],
+      notes: [
+        "Run it as the broker's user, on one node only. The former members can never join again with their old data."
+      ],
+      run: async (parsed) => (await import("./commands/ClusterRecover.ts")).recover(parsed)
+    },
+    {
+      name: "conflict",
+      doc: "Print records that a node saved before it truncated them",
+      arguments: [{ name: "file", doc: "a file under conflicts/ or truncated/ in a data directory" }],
+      flags: [],
+      notes: ['It prints one JSON line per record, as "produce --json" reads them.'],
+      run: async (parsed) => (await import("./commands/ClusterConflict.ts")).conflict(parsed)
+    },
+    {
       name: "dev",
       doc: "Run a cluster of several processes from this terminal",
       flags: [

@@ -14,6 +14,7 @@ import { NodeRefused, NodeRemoved, writeClusterFile } from "./cluster/ClusterFil
 import { ClusterHost } from "./cluster/ClusterHost.ts"
 import { Formation, SelfIdentity } from "./cluster/Formation.ts"
 import { explainLongStart } from "./cluster/LongStart.ts"
+import { LostHistory } from "./cluster/LostHistory.ts"
 import { NodeLife } from "./cluster/NodeLife.ts"
 import { makeOldLives } from "./cluster/OldLives.ts"
 import { layerLogging } from "./config/Logging.ts"
@@ -37,6 +38,7 @@ import { BatchProposer } from "./replication/BatchProposer.ts"
 import * as Partitions from "./replication/Partitions.ts"
 import { start } from "./Standalone.ts"
 import { nodePrincipal } from "./security/NodeLogin.ts"
+import { PartitionStores } from "./storage/log/PartitionStores.ts"
 
 /** The port for the others, and connections to each of them. */
 const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) => {
@@ -87,9 +89,10 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
       if (shared === undefined) return yield* Effect.die("the metadata log of a cluster is shared")
       const { log } = shared
       const isOld = makeOldLives(log, image)
+      const history = yield* LostHistory
       incoming.raft = (message) => {
         const sender = incoming.senders.get(message.from.node)
-        if (sender === undefined || !isOld(sender)) log.step(message)
+        if (sender === undefined || !isOld(sender)) history.step(message)
       }
       incoming.accepts = (from, message) => maySend({ image, configuration: log.configuration }, from, message)
       incoming.forwards = shared.receive
@@ -104,6 +107,7 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
     })
   )
   return Listening.pipe(
+    Layer.provideMerge(LostHistory.layer),
     Layer.provideMerge(Shared),
     Layer.provideMerge(Formation.layer({ directory, voters: peers.map(({ node }) => node) })),
     Layer.provideMerge(ClusterHost.layer),
@@ -173,7 +177,13 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
       const metadata = yield* MetadataStore
       const refused = noted({ refused: true }, new NodeRefused({ directory }))
       const removed = noted({ removed: true }, new NodeRemoved({ directory, node: config.nodeId }))
-      const ended = Effect.raceFirst(Effect.andThen(node.refused, refused), Effect.andThen(node.removed, removed))
+      const history = yield* LostHistory
+      history.logsRead((yield* PartitionStores).latestEpoch)
+      const ended = Effect.raceAllFirst([
+        Effect.andThen(node.refused, refused),
+        Effect.andThen(node.removed, removed),
+        history.forked
+      ])
       // A disk that fails now fails the start: nobody would ever hear of this node.
       const unwanted = yield* Effect.raceAllFirst([
         Effect.as(explainLongStart(config, node.registered), undefined),

@@ -3,6 +3,7 @@
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { NODES, type Nodes } from "./Nodes.ts"
+import { restore } from "./Restore.ts"
 
 export interface Fault {
   readonly kind: string
@@ -133,7 +134,7 @@ const slowLinks: Make = (nodes, node, random, limits) => {
   }
 }
 
-const MAKERS = { kill, wipe, sleep, stop, isolate, cutLink, slowLinks }
+const MAKERS = { kill, wipe, sleep, stop, isolate, cutLink, slowLinks, restore }
 export type FaultName = keyof typeof MAKERS
 export const FAULTS = Object.keys(MAKERS) as ReadonlyArray<FaultName>
 

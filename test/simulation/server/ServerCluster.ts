@@ -137,9 +137,9 @@ export class ServerCluster {
     return this.nodes.every((node) => node.services !== undefined)
   }
 
-  /** Some node has lost its disk. */
+  /** Some node has lost its disk, or the newest part of it. */
   get wiped(): boolean {
-    return this.nodes.some(({ wipes }) => wipes > 0)
+    return this.nodes.some(({ wipes, restored }) => wipes > 0 || restored)
   }
 
   start(): void {

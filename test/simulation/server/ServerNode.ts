@@ -38,7 +38,7 @@ const LAST_CALLS_MS = 1
 const REPLACED_MS = 3 * 3_600_000
 
 /** Small, so that short runs seal, settle and recycle segments. */
-const WAL = { chunkBytes: 64 * KIB, segmentChunks: 4, blockBytesMax: 16 * KIB, metadataReserveBytes: 8 * KIB }
+export const WAL = { chunkBytes: 64 * KIB, segmentChunks: 4, blockBytesMax: 16 * KIB, metadataReserveBytes: 8 * KIB }
 
 /** About one batch of the clients in four is larger. */
 const PLACED_BYTES_MIN = 180
@@ -74,6 +74,10 @@ export class ServerNode {
   retired = false
   /** What it has logged as errors, in all lives. */
   readonly errors: Array<string> = []
+  /** Its disk was replaced by a snapshot. */
+  restored = false
+  /** Its warnings that some data directory went back in time, in all lives. */
+  readonly suspicions: Array<string> = []
   readonly #parts: NodeParts
   readonly #random: Prng
   #scope: Scope.Closeable | undefined
@@ -144,6 +148,7 @@ export class ServerNode {
       placedBytesMin: PLACED_BYTES_MIN
     }
     const lines = Logger.make<unknown, void>(({ logLevel, message }) => {
+      if (String(message).includes("restored from a snapshot")) this.suspicions.push(String(message))
       if (logLevel === "Error") {
         this.errors.push(String(message))
         this.#parts.onError(String(message))
@@ -174,6 +179,12 @@ export class ServerNode {
   wipe(): void {
     this.wipes++
     this.disk = new SimulatedDisk(this.#random.uint32())
+  }
+
+  /** While it is down. */
+  restore(snapshot: SimulatedDisk): void {
+    this.restored = true
+    this.disk = snapshot
   }
 
   #drop(loss: Loss, power: boolean): void {

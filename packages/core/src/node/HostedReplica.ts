@@ -2,8 +2,8 @@
 import type { DeadlineHandle } from "../base/DeadlineHeap.ts"
 import type { PartitionReport } from "../controller/Messages.ts"
 import type { PartitionImage } from "../metadata/MetadataImage.ts"
-import type { Batch } from "../replication/Frame.ts"
-import type { ReplicaWrite } from "../replication/Output.ts"
+import type { Batch, Frame } from "../replication/Frame.ts"
+import type { Discard, ReplicaWrite, SaveState } from "../replication/Output.ts"
 import type { Replica, SendPlan } from "../replication/Replica.ts"
 import type { ReplicaFailure } from "./ReplicaFailure.ts"
 
@@ -25,6 +25,8 @@ export interface ReplicaShell<D> {
    * when it, and everything before it, survives a crash.
    */
   readonly write: (sequence: number, write: ReplicaWrite<D>) => void
+  /** See `Outbox.save`. */
+  readonly save?: (discard: Discard, frame: Frame<D>) => SaveState
   /** Below it only settled segment files have the log. Where a batch begins, never inside of one. */
   readonly tailOffset: () => number
   /**

@@ -21,8 +21,8 @@ import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
 import { addedAtOf } from "../metadata/Replicas.ts"
 import type { RecoveredReplica, ReplicaOptions } from "../replication/Assignment.ts"
-import type { ReplicaId, ReplicaMessage } from "../replication/Frame.ts"
-import type { Outbox, ReplicaEvent, ReplicaWrite } from "../replication/Output.ts"
+import type { Frame, ReplicaId, ReplicaMessage } from "../replication/Frame.ts"
+import type { Discard, Outbox, ReplicaEvent, ReplicaWrite, SaveState } from "../replication/Output.ts"
 import { comparePoints, ORIGIN, type Point } from "../replication/Point.ts"
 import { Replica } from "../replication/Replica.ts"
 import { assignmentOf, fencedIn, isPlacedAlike } from "./Assignments.ts"
@@ -30,7 +30,7 @@ import { EarlyFrames } from "./EarlyFrames.ts"
 import { Flights } from "./Flights.ts"
 import { HostedReplica, type ReplicaShell } from "./HostedReplica.ts"
 import type { NodeHost } from "./NodeHost.ts"
-import { brokenBy, isSpare, isWorse, mustStop, type ReplicaFailure } from "./ReplicaFailure.ts"
+import { brokenBy, forgot, isSpare, isWorse, mustStop, type ReplicaFailure } from "./ReplicaFailure.ts"
 import { ReplicaTimers } from "./ReplicaTimers.ts"
 import { hasReports, isUrgent, reportsOf, Telling } from "./Reports.ts"
 
@@ -297,6 +297,10 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#ports.send(message, sent)
   }
 
+  save(replica: Replica<D>, discard: Discard, frame: Frame<D>): SaveState {
+    return this.#byMachine.get(replica)?.shell.save?.(discard, frame) ?? "not-saved"
+  }
+
   event(replica: Replica<D>, event: ReplicaEvent): void {
     this.#events.push([replica, event, replica.epoch])
   }
@@ -370,6 +374,10 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
         return this.#report(hosted, event.epoch, { _tag: "HandOver", target: event.target, ready: event.ready })
       case "Promised":
         return this.#answerPromises(hosted, event.epoch, event.position)
+      case "Forgot":
+        // A learner may have started again, empty, since it acknowledged that; and it counts for nothing.
+        if (hosted.placed?.adding.includes(this.#self.node) !== false) return
+        return this.fail(hosted, forgot(event.acknowledged.offset))
       case "Sendable":
         return this.sendable(hosted, event.peer)
     }

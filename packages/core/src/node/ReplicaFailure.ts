@@ -35,3 +35,9 @@ export const mustStop = (failure: ReplicaFailure | undefined, { replicas, adding
 /** Whether the other in-sync replicas are a majority, so that the partition commits without acknowledgements from `node`. */
 export const isSpare = ({ replicas, adding, isr }: PartitionImage, node: number): boolean =>
   isr.filter((other) => other !== node).length >= majorityOf(replicas.length - adding.length)
+
+/** The leader has proven it. */
+export const forgot = (offset: number): ReplicaFailure => ({
+  kind: "incomplete",
+  reason: `The log lacks records up to offset ${offset} that this replica had acknowledged: the data directory was restored from a snapshot, or the disk lost synced writes.`
+})

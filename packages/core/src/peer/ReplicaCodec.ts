@@ -16,6 +16,11 @@ import type { Point } from "../replication/Point.ts"
 
 const TAGS = ["Frame", "Acknowledgement", "Mismatch", "Refusal", "NotYet"] as const
 
+/** In the byte of `Frame.bulk`. Older nodes read it as true, which changes nothing for a frame without markers and batches. */
+const ACKNOWLEDGED = 2
+/** Where that byte is, counted from the session. */
+const BULK_AT = 60
+
 const BATCH_HEADER_BYTES = 24
 const MARKER_BYTES = 13
 const COPIED_BYTES_MAX = 2 * 1024
@@ -76,7 +81,7 @@ const writeFrame = (out: Writer, frame: Frame<Uint8Array>): void => {
   out.int64(frame.highWatermark)
   out.int64(frame.heldByAll)
   out.int32(frame.uncleanEpoch)
-  out.bool(frame.bulk)
+  out.int8(frame.acknowledged ? ACKNOWLEDGED : Number(frame.bulk))
   out.nullableByteString(frame.startState ?? null)
   out.arrayLength(frame.markers.length)
   for (const marker of frame.markers) {
@@ -172,6 +177,7 @@ const readFrame = (
 ): Frame<Uint8Array> => {
   const markers: Array<Marker> = []
   const batches: Array<Batch<Uint8Array>> = []
+  const kind = input.bytes[input.pos + BULK_AT]
   const frame: Frame<Uint8Array> = {
     _tag: "Frame",
     topicId,
@@ -187,7 +193,7 @@ const readFrame = (
     highWatermark: input.int64(),
     heldByAll: input.int64(),
     uncleanEpoch: input.int32(),
-    bulk: input.bool(),
+    bulk: input.bool() && kind !== ACKNOWLEDGED,
     startState: input.nullableByteString()?.slice(),
     markers,
     batches
@@ -207,5 +213,5 @@ const readFrame = (
     const at = input.take(length)
     batches.push({ epoch: batchEpoch, baseOffset, endOffset, data: input.bytes.subarray(at, at + length) })
   }
-  return frame
+  return kind === ACKNOWLEDGED ? { ...frame, acknowledged: true } : frame
 }

@@ -25,6 +25,8 @@ export class Follower<D> {
   heldByAll = 0
   /** No answer leaves before this write is durable: the promise that the first accepted frame raised (rule 9), or a log start. */
   #answersAfter = 0
+  /** What the current frame truncates is in a file. */
+  #isSaved = false
 
   constructor(seat: Seat<D>, leader: ReplicaId, epoch: number) {
     this.#seat = seat
@@ -49,8 +51,10 @@ export class Follower<D> {
       const hint = hintFor(log, frame.previous)
       const { session, previous } = frame
       this.#seat.answer(this.leader, { _tag: "Mismatch", epoch: this.epoch, session, previous, hint })
+      if (frame.acknowledged === true) this.#seat.event({ _tag: "Forgot", acknowledged: previous })
       return
     }
+    if (!continues && !this.#mayTake(frame, held)) return
     // Rule 9: accepting raises the promise, before anything else of this frame is written.
     if (log.promised < this.epoch) this.#answersAfter = log.promise(this.epoch, false)
     if (!held) this.#cut(frame.previous, frame, true)
@@ -75,6 +79,19 @@ export class Follower<D> {
     if (bulk || markers.length > 0) return false
     if (previous.offset !== watermarks.logEndOffset || previous.epoch !== held.latestEpoch) return false
     return batches.length === 0 || batches[0]!.baseOffset >= previous.offset
+  }
+
+  /** Records that the frame replaces are saved first. */
+  #mayTake(frame: Frame<D>, held: boolean): boolean {
+    const { log } = this.#seat
+    const { agreed, contradicted } = held ? lastAgreed(log, frame) : { agreed: frame.previous, contradicted: true }
+    if (!contradicted || agreed.offset >= log.end.offset) return true
+    const isCommitted = agreed.offset < log.watermarks.highWatermark
+    const reason = log.markers.missUnclean(frame.uncleanEpoch) ? "unclean" : isCommitted ? "committed" : "unknown"
+    const fromOffset = Math.max(agreed.offset, log.start.offset)
+    const state = this.#seat.save({ fromOffset, end: log.end, reason }, frame)
+    this.#isSaved = state === "saved"
+    return state !== "saving"
   }
 
   /** Truncates where the frame contradicts, and only there; then takes what is not held yet. */
@@ -123,14 +140,15 @@ export class Follower<D> {
     takeUntil(endOffset)
   }
 
-  /** Cuts at `to`, or drops the log where nothing before `to` is left of it. Below the high watermark only across an unclean marker (rule 21). */
+  /** Cuts at `to`, or drops the log where nothing before `to` is left of it. Below the high watermark only across an unclean marker (rule 21), or when the records are saved. */
   #cut(to: Point, frame: Frame<D>, whole: boolean): void {
     const { log } = this.#seat
     assert(
       this.#verified === undefined || comparePoints(this.#verified, to) <= 0,
       "what was verified against a leader must not be cut in its epoch"
     )
-    const unclean = log.markers.missUnclean(frame.uncleanEpoch)
+    const unclean = this.#isSaved || log.markers.missUnclean(frame.uncleanEpoch)
+    this.#isSaved = false
     const { highWatermark } = log.watermarks
     if (whole) log.reset(to, unclean, frame.uncleanEpoch >= 0 && frame.uncleanEpoch <= to.epoch, frame.startState)
     else log.truncate(to, unclean && to.offset < highWatermark)

@@ -167,6 +167,12 @@ export class FollowerProgress {
     else this.probeAgain()
   }
 
+  /** See `Frame.acknowledged`. */
+  asksForMatch({ previous, end }: { readonly previous: Point; readonly end: Point }): boolean {
+    if (this.mode !== "probe" || this.match === undefined) return false
+    return comparePoints(previous, this.match) === 0 && comparePoints(previous, end) === 0
+  }
+
   forgetMatch(): void {
     this.match = undefined
     this.highWatermarkHeld = -1

@@ -78,6 +78,11 @@ export interface Frame<D> extends Envelope {
   readonly startState: Uint8Array | undefined
   /** A part of settled segment files, to be placed as files rather than through the write-ahead log. */
   readonly bulk: boolean
+  /**
+   * Of a probe: the receiver acknowledged `previous` in this epoch and session. Only a later epoch can truncate that place, so a counted
+   * replica without it went back in time, however late this frame arrives.
+   */
+  readonly acknowledged?: true
 }
 
 /** Follower to leader, cumulative; sent when what it says is durable. */

@@ -299,7 +299,7 @@ export class Leader<D> {
       bulk: plan.bulk
     }
     if (comparePoints(end, plan.previous) > 0) this.#wake(nowMs, follower)
-    return frame
+    return follower.asksForMatch(frame) ? { ...frame, acknowledged: true } : frame
   }
 
   handOver(nowMs: number, target: number): void {

@@ -7,7 +7,7 @@
  * copied the batch in the same serial section. Messages are safe to send at once: the machine holds back what promises
  * something until it is durable.
  */
-import type { Batch, Marker, ReplicaMessage } from "./Frame.ts"
+import type { Batch, Frame, Marker, ReplicaMessage } from "./Frame.ts"
 import type { Point } from "./Point.ts"
 import type { Replica } from "./Replica.ts"
 
@@ -85,13 +85,33 @@ export type ReplicaEvent =
   | { readonly _tag: "HandOver"; readonly epoch: number; readonly target: number; readonly ready: boolean }
   /** The position that answers a promise, now durable. */
   | { readonly _tag: "Promised"; readonly epoch: number; readonly position: Point }
+  /** A follower's log lacks a place that this replica acknowledged to the leader: its directory went back in time. */
+  | { readonly _tag: "Forgot"; readonly acknowledged: Point }
   /** A peer has something to be sent: `planSend` will answer. At most one of these a peer until it is planned. */
   | { readonly _tag: "Sendable"; readonly peer: number }
+
+/** The records that a leader's frame makes a follower truncate: from `fromOffset` to the end of its log. */
+export interface Discard {
+  /** Equal to `end.offset` if the records are deleted already. */
+  readonly fromOffset: number
+  readonly end: Point
+  /**
+   * - `unknown`: they are at or above the high watermark here, which may be lower than the real one
+   * - `unclean`: an unclean election gave them up (rule 21)
+   * - `committed`: some are below the high watermark, so the leader was elected by a replica that had lost them
+   */
+  readonly reason: "unknown" | "unclean" | "committed"
+}
+
+/** `saving`: the frame is not taken; the shell hands it in again when the records are saved. */
+export type SaveState = "saving" | "saved" | "not-saved"
 
 export interface Outbox<D> {
   /** Nodes that the metadata has fenced. Asked for with an append, and told to no replica: there are thousands. */
   readonly fenced?: ReadonlySet<number>
   write(replica: Replica<D>, sequence: number, write: ReplicaWrite<D>): void
+  /** Asked before a follower truncates records. Committed ones are truncated only when they are saved. */
+  save?(replica: Replica<D>, discard: Discard, frame: Frame<D>): SaveState
   send(replica: Replica<D>, message: ReplicaMessage<D>): void
   event(replica: Replica<D>, event: ReplicaEvent): void
 }

@@ -111,6 +111,7 @@ export class Replica<D> {
       options,
       log: this.#log,
       event: (event) => outbox.event(this, event),
+      save: (discard, frame) => outbox.save?.(this, discard, frame) ?? "not-saved",
       answer: (to, body) => this.#answer(to, body)
     }
   }

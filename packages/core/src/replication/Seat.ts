@@ -1,7 +1,7 @@
 /** What a leader or a follower needs of the replica that it acts for: its name, its log and where its output goes. */
 import type { ReplicaOptions } from "./Assignment.ts"
-import type { Acknowledgement, Mismatch, NotYet, Refusal, ReplicaId } from "./Frame.ts"
-import type { ReplicaEvent } from "./Output.ts"
+import type { Acknowledgement, Frame, Mismatch, NotYet, Refusal, ReplicaId } from "./Frame.ts"
+import type { Discard, ReplicaEvent, SaveState } from "./Output.ts"
 import type { ReplicaLog } from "./ReplicaLog.ts"
 
 type Answer = Acknowledgement | Mismatch | Refusal | NotYet
@@ -17,6 +17,7 @@ export interface Seat<D> {
   readonly options: ReplicaOptions
   readonly log: ReplicaLog<D>
   readonly event: (event: ReplicaEvent) => void
+  readonly save: (discard: Discard, frame: Frame<D>) => SaveState
   readonly answer: (to: ReplicaId, body: AnswerBody) => void
 }
 

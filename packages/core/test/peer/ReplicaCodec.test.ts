@@ -17,22 +17,26 @@ const bytes = fc.uint8Array({ maxLength: 300 })
 const envelope = { topicId, partition: int, from: id, to: id, epoch: int }
 
 const message: fc.Arbitrary<Message> = fc.oneof(
-  fc.record({
-    _tag: fc.constant("Frame" as const),
-    ...envelope,
-    session: int,
-    previous: point,
-    end: point,
-    markers: fc.array(fc.record({ epoch: int, offset, unclean: flag }), { maxLength: 4 }),
-    batches: fc.array(fc.record({ epoch: int, baseOffset: offset, endOffset: offset, data: bytes }), { maxLength: 5 }),
-    logStartOffset: offset,
-    logStartEpoch: int,
-    highWatermark: offset,
-    heldByAll: offset,
-    uncleanEpoch: int,
-    startState: fc.option(bytes, { nil: undefined }),
-    bulk: flag
-  }),
+  fc
+    .record({
+      _tag: fc.constant("Frame" as const),
+      ...envelope,
+      session: int,
+      previous: point,
+      end: point,
+      markers: fc.array(fc.record({ epoch: int, offset, unclean: flag }), { maxLength: 4 }),
+      batches: fc.array(fc.record({ epoch: int, baseOffset: offset, endOffset: offset, data: bytes }), {
+        maxLength: 5
+      }),
+      logStartOffset: offset,
+      logStartEpoch: int,
+      highWatermark: offset,
+      heldByAll: offset,
+      uncleanEpoch: int,
+      startState: fc.option(bytes, { nil: undefined }),
+      bulk: flag
+    })
+    .map((frame) => (frame.bulk || frame.epoch % 2 === 0 ? frame : { ...frame, acknowledged: true as const })),
   fc.record({
     _tag: fc.constant("Acknowledgement" as const),
     ...envelope,

@@ -300,6 +300,8 @@ export class Scenario {
         return `hand-over to ${this.#world.nodes[event.target]!.name} ${event.ready ? "is ready" : "is given up"}`
       case "Promised":
         return `promised ${event.epoch} at ${pointText(event.position)}`
+      case "Forgot":
+        return `forgot ${pointText(event.acknowledged)}`
       case "Sendable":
         return `may send to ${event.peer}`
     }

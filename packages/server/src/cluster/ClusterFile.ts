@@ -6,6 +6,7 @@
  *
  * `refused: true` is added when the cluster has taken another process, or another disk, for this node: a directory that says so is never
  * started again, since its next start would pass for the newest one. `removed: true` does the same where an operator has let the node go.
+ * `recovering: true` is there while `cluster recover` changes the directory (`Recovery`), which is the only thing that replaces `clusterId`.
  */
 import { Data, Effect, Schema } from "effect"
 import { Disk, DiskError, readWhole, writeWhole } from "../io/Disk.ts"
@@ -16,12 +17,19 @@ const ClusterFileSchema = Schema.Struct({
   clusterId: Schema.String,
   voters: Schema.Array(Schema.Struct({ node: Schema.Int, directoryId: Schema.String })),
   refused: Schema.optionalKey(Schema.Boolean),
-  removed: Schema.optionalKey(Schema.Boolean)
+  removed: Schema.optionalKey(Schema.Boolean),
+  recovering: Schema.optionalKey(Schema.Boolean)
 })
 export type ClusterFile = typeof ClusterFileSchema.Type
 
-export class ClusterFileRefused extends Data.TaggedError("ClusterFileRefused")<{ readonly path: string }> {
+export class ClusterFileRefused extends Data.TaggedError("ClusterFileRefused")<{
+  readonly path: string
+  readonly recovering?: boolean
+}> {
   override get message() {
+    if (this.recovering === true) {
+      return `${this.path} shows that "chronik-effect cluster recover --execute" was interrupted. Run it again, then start the node.`
+    }
     return `${this.path} cannot be read. Restore it, or give the node an empty data directory: it then joins as a new one.`
   }
 }
@@ -53,19 +61,32 @@ const attempt = <A>(run: () => A): Effect.Effect<A, DiskError> =>
   })
 
 /** Undefined: the directory was never part of a cluster with peers. */
+export const loadClusterFile: (
+  directory: string
+) => Effect.Effect<ClusterFile | undefined, ClusterFileRefused | DiskError, Disk> = Effect.fnUntraced(function* (
+  directory: string
+) {
+  const disk = yield* Disk
+  const path = disk.join(directory, CLUSTER_FILE)
+  if (!(yield* attempt(() => disk.exists(path)))) return undefined
+  const text = new TextDecoder().decode(yield* attempt(() => readWhole(disk, path)))
+  return yield* Effect.try({
+    try: () => Schema.decodeUnknownSync(ClusterFileSchema)(JSON.parse(text)),
+    catch: () => new ClusterFileRefused({ path })
+  })
+})
+
+/** The same for a start, which fails if the file forbids it. */
 export const readClusterFile: (
   directory: string,
   node: number
 ) => Effect.Effect<ClusterFile | undefined, ClusterFileRefused | NodeRefused | NodeRemoved | DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, node: number) {
-    const disk = yield* Disk
-    const path = disk.join(directory, CLUSTER_FILE)
-    if (!(yield* attempt(() => disk.exists(path)))) return undefined
-    const text = new TextDecoder().decode(yield* attempt(() => readWhole(disk, path)))
-    const file = yield* Effect.try({
-      try: () => Schema.decodeUnknownSync(ClusterFileSchema)(JSON.parse(text)),
-      catch: () => new ClusterFileRefused({ path })
-    })
+    const file = yield* loadClusterFile(directory)
+    if (file === undefined) return undefined
+    if (file.recovering === true) {
+      return yield* new ClusterFileRefused({ path: (yield* Disk).join(directory, CLUSTER_FILE), recovering: true })
+    }
     if (file.removed === true) return yield* new NodeRemoved({ directory, node })
     return file.refused === true ? yield* new NodeRefused({ directory }) : file
   })

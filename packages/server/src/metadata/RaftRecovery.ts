@@ -44,7 +44,7 @@ export interface RecoverOptions {
 }
 
 export const recoverLog: (
-  wal: Wal["Service"],
+  wal: { readonly recovered: Pick<Wal["Service"]["recovered"], "metadata"> },
   files: SnapshotFiles,
   options: RecoverOptions
 ) => Effect.Effect<RecoveredLog, MetadataUnreadable> = Effect.fnUntraced(function* (wal, files, options) {

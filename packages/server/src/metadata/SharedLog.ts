@@ -40,6 +40,10 @@ export interface SharedLog {
   readonly transferLeadership: (to: Member) => ReturnType<Raft["transferLeadership"]>
   /** Commands that the log held when it was opened, committed or not. Once: they are not kept. */
   readonly takeFound: () => ReadonlyArray<Uint8Array>
+  /** See `Raft`. */
+  readonly entryAt: (index: number) => Entry | undefined
+  readonly contradictedAt: (message: Message) => number | undefined
+  readonly hasForgotten: () => boolean
   /** A participant waits for a snapshot that is newer than the newest. */
   readonly snapshotWanted: () => boolean
 }
@@ -69,6 +73,9 @@ export const sharedOf = (shell: RaftShell, recovered: ReadonlyArray<Entry>, nowM
       found = []
       return commands
     },
+    entryAt: (index) => raft.entryAt(index),
+    contradictedAt: (message) => raft.contradictedAt(message),
+    hasForgotten: () => raft.forgotten !== undefined,
     snapshotWanted: () => raft.snapshotWanted
   }
 }

@@ -19,8 +19,8 @@ import {
   sizeInBytes
 } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecoveredReplica } from "@chronik-effect/core/replication/Assignment.ts"
-import type { Batch } from "@chronik-effect/core/replication/Frame.ts"
-import type { ReplicaWrite } from "@chronik-effect/core/replication/Output.ts"
+import type { Batch, Frame } from "@chronik-effect/core/replication/Frame.ts"
+import type { Discard, ReplicaWrite, SaveState } from "@chronik-effect/core/replication/Output.ts"
 import type { Point } from "@chronik-effect/core/replication/Point.ts"
 import type { SendPlan } from "@chronik-effect/core/replication/SendPlan.ts"
 import { Cause, Effect } from "effect"
@@ -35,6 +35,7 @@ import { type HistoryReader, type HistoryReads, PIECE_BYTES } from "./HistoryRea
 import type { MoveThrottle } from "./MoveThrottle.ts"
 import type { Partition } from "./Partition.ts"
 import type { Attempt, ReplicaWrites } from "./ReplicaWrites.ts"
+import type { SavedRecords } from "./SavedRecords.ts"
 
 export interface ReplicaParts {
   readonly wal: Wal["Service"]
@@ -44,6 +45,9 @@ export interface ReplicaParts {
   /** What could not be read for the peer at once is at hand. */
   readonly readable: (replica: PartitionReplica, peer: number) => void
   readonly history: HistoryReads
+  readonly saved?: SavedRecords
+  /** Another replica of the partition is out of sync or out of reach. */
+  readonly isDegraded?: (partition: Partition) => boolean
   readonly throttle?: MoveThrottle<PartitionReplica>
   /** Sent to the peer by this replica's machine, and not yet confirmed. */
   readonly unconfirmedBytes: (replica: PartitionReplica, peer: number) => number
@@ -60,6 +64,9 @@ interface WarmRead {
 /** A read that failed is tried again after so long. */
 const READ_AGAIN_MS = 1_000
 
+/** Between two notes of the high watermark while a replica is missing. */
+const NOTE_MS = 100
+
 const NOTHING: LogRead<Uint8Array> = { batches: [], bytes: 0 }
 
 export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader {
@@ -72,6 +79,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   readonly #readFrom = new Map<number, number>()
   /** A write threw: later ones must not reach the log without it. */
   #isBroken = false
+  #notedMicros = Number.NEGATIVE_INFINITY
 
   constructor(partition: Partition, parts: ReplicaParts) {
     this.partition = partition
@@ -227,6 +235,10 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     }
   }
 
+  save(discard: Discard, frame: Frame<Uint8Array>): SaveState {
+    return this.#parts.saved?.save(this.#store, discard, frame) ?? "not-saved"
+  }
+
   // --- reads for followers
 
   /** Everything is sent as a tail: settled files are read like the rest. */
@@ -360,6 +372,17 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
 
   committed(offset: number): void {
     this.partition.committed(offset)
+    if (this.#parts.isDegraded?.(this.partition) === true) this.#noteCommitted()
+  }
+
+  /** What a bare majority has committed is lost if one of them is restored from a snapshot. After a restart only this note proves the loss. */
+  #noteCommitted(): void {
+    const nowMicros = monotonicMicros()
+    const { highWatermark } = this.partition
+    const isStored = !this.#parts.writes.isWaiting && !this.#store.deleted && highWatermark <= this.#store.logEndOffset
+    if (!isStored || highWatermark <= this.#store.notedHighWatermark || nowMicros - this.#notedMicros < NOTE_MS * 1_000)
+      return
+    if (this.#store.noteHighWatermark(highWatermark)) this.#notedMicros = nowMicros
   }
 
   leads(epoch: number): void {

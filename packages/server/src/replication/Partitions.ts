@@ -37,6 +37,7 @@ import { Pause } from "./Pause.ts"
 import { makeReplicaSteps, type ReplicaSteps } from "./ReplicaSteps.ts"
 import { Replication, type ReplicationHost } from "./Replication.ts"
 import { ReplicaWrites } from "./ReplicaWrites.ts"
+import { makeSavedRecords } from "./SavedRecords.ts"
 
 export class Partitions extends Context.Service<
   Partitions,
@@ -363,6 +364,8 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
     runFork: (effect) => void runFork(Effect.forkIn(effect, scope, { startImmediately: true })),
     readable: (shell, peer) => replication.readable(shell, peer),
     history,
+    saved: yield* makeSavedRecords(stores.context, writes, frames),
+    isDegraded: ({ inSyncReplicas, replicas }) => inSyncReplicas < replicas,
     throttle: yield* makeThrottle(hosting, host),
     unconfirmedBytes: (shell, peer) => replication.unconfirmedBytes(shell, peer),
     drop: (partition, at) => hosting.leave(partition, at, writes)

@@ -11,9 +11,11 @@ import { METADATA_SCENES } from "./metadata.ts"
 import { MOVE_SCENES } from "./moves.ts"
 import { NODE_SCENES } from "./nodes.ts"
 import { PLACEMENT_SCENES } from "./placement.ts"
+import { RECOVERY_SCENES } from "./recovery.ts"
 import { REMOVAL_SCENES } from "./removals.ts"
 import { REPLICA_SCENES } from "./replicas.ts"
 import { RESET_SCENES } from "./resets.ts"
+import { RESTORED_SNAPSHOT_SCENES } from "./restoredSnapshots.ts"
 import { type Play, playScene } from "./Scene.ts"
 import { SNAPSHOT_SCENES } from "./snapshots.ts"
 import { STATUS_SCENES } from "./status.ts"
@@ -34,6 +36,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...FORMATION_SCENES,
   ...FORMER_LIFE_SCENES,
   ...UNCLEAN_SCENES,
+  ...RESTORED_SNAPSHOT_SCENES,
+  ...RECOVERY_SCENES,
   ...RESET_SCENES,
   ...PLACEMENT_SCENES,
   ...LATE_PARTITION_SCENES,

@@ -68,7 +68,7 @@ export const openNodeFile: (
     disk.makeDirectory(directory)
     return disk.exists(path)
   })
-  const held = exists ? yield* read(disk, path) : yield* formatted(identity)
+  const held = exists ? yield* readNodeFile(disk, path) : yield* formatted(identity)
   const reason = conflict(held, identity)
   if (reason !== undefined) return yield* new NodeFileRefused({ path, reason })
   const next = { ...held, incarnation: held.incarnation + 1 }
@@ -85,7 +85,8 @@ export const writeNodeFile: (directory: string, file: NodeFile) => Effect.Effect
     yield* tryDisk(() => writeWhole(disk, directory, NODE_FILE, new TextEncoder().encode(text)))
   })
 
-const read = Effect.fnUntraced(function* (disk: Disk["Service"], path: string) {
+/** Changes nothing. */
+export const readNodeFile = Effect.fnUntraced(function* (disk: Disk["Service"], path: string) {
   const text = yield* tryDisk(() => new TextDecoder().decode(readWhole(disk, path)))
   const json = yield* Effect.try({
     try: (): unknown => JSON.parse(text),

@@ -80,6 +80,8 @@ export class PartitionStores extends Context.Service<
     readonly noteDropped: (stream: number, at: number) => boolean
     /** Where in the metadata the log of a stream that is not open began here, or ended; 0 when nothing says so. */
     readonly hostedAt: (stream: number) => number
+    /** The newest leader epoch in the log of a stream, open or not; -1 for none. */
+    readonly latestEpoch: (stream: number) => number
     /** The topic of a stream that is not open is deleted: nothing needs to be known of it any more. */
     readonly forget: (stream: number) => void
     readonly find: (stream: number) => PartitionStore | undefined
@@ -120,13 +122,11 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
   const touchedSegments = new Map<number, Set<PartitionStore>>()
   const uncovered: Uncovered = { address: Number.POSITIVE_INFINITY }
   const context = yield* makeContext(options, wal, touchedSegments, uncovered)
-  const { handles } = context
   const recovering = yield* Effect.try({
     try: () => readLogs(context, options.dataDir, uncovered),
     catch: asStorageError(options.dataDir)
   })
   const snapshot = (clean: boolean) => takeCheckpoint(wal, stores, recovering, clean)
-
   // One at a time: an older one must not replace a newer one.
   const checkpoints = yield* Semaphore.make(1)
   const leaveOne = Effect.gen(function* () {
@@ -162,7 +162,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
       Effect.catchCause((cause) =>
         Effect.logWarning("The stop could not leave a checkpoint; the next start reads the WAL.", cause)
       ),
-      Effect.ensuring(Effect.sync(() => handles.closeAll()))
+      Effect.ensuring(Effect.sync(() => context.handles.closeAll()))
     )
   )
   return PartitionStores.of({
@@ -171,6 +171,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     drop: (store, at) => dropStore(context, stores, recovering, store, at),
     noteDropped: (stream, at) => noteDropped(context, stream, at),
     hostedAt: (stream) => recovering.streams.get(stream)?.hostedAt ?? 0,
+    latestEpoch: (stream) => (stores.get(stream) ?? recovering.streams.get(stream))?.epochs.latestEpoch ?? -1,
     forget: (stream) => void recovering.streams.delete(stream),
     find: (stream) => stores.get(stream),
     all: () => stores.values(),

@@ -19,6 +19,9 @@ import { WalSegments } from "./WalSegments.ts"
 const MIB = 1 << 20
 const TWO_32 = 2 ** 32
 
+/** Of every data directory; only tests use others. */
+export const GEOMETRY: Geometry = { chunkBytes: 16 * MIB, segmentChunks: 4 }
+
 /** Fails with `WalCorrupt` where the log is damaged, and with `DiskError` where it cannot be opened. */
 export const layer = (options: WalOptions): Layer.Layer<Wal, WalCorrupt | DiskError, Disk | WalEvents> =>
   Layer.effect(Wal, make(options))
@@ -62,8 +65,8 @@ function assemble(
   salt: { readonly low: number; readonly high: number },
   measures: MeasureSet
 ): Parts {
-  const chunkBytes = options.chunkBytes ?? 16 * MIB
-  const geometry = { chunkBytes, segmentChunks: options.segmentChunks ?? 4 }
+  const { chunkBytes = GEOMETRY.chunkBytes, segmentChunks = GEOMETRY.segmentChunks } = options
+  const geometry = { chunkBytes, segmentChunks }
   assertGeometry(geometry)
   const segmentBytes = segmentBytesOf(geometry)
   const syncs = options.durability === "durable"

@@ -85,18 +85,34 @@ export function openLog(
   return { live, free, runs, unprovenOfAll, metadataBlocks, lastSequence, lastCrc, cleanStop, tornBytes }
 }
 
+/** Visits the frames of the blocks that hold metadata, and changes nothing. Throws `WalCorrupt` and `DiskError`. */
+export function visitMetadata(disk: Disk["Service"], directory: string, geometry: Geometry, visit: FrameVisitor): void {
+  const files = findAll(disk, directory, disk.list(directory), LIVE, "read")
+  try {
+    const scan = scanLog(sourceOf(files, geometry, readSalt(disk, directory, disk.crc32)), geometry, disk.crc32)
+    if (scan._tag === "Damaged") {
+      const path = disk.join(directory, liveName(scan.segment))
+      throw new WalCorrupt({ path: `${path}, byte ${scan.position}`, reason: scan.reason })
+    }
+    visitLog({ live: liveOf(files, scan.runs, segmentBytesOf(geometry)), runs: scan.metadataBlocks }, geometry, visit)
+  } finally {
+    for (const { file } of files) file.close()
+  }
+}
+
 function findAll(
   disk: Disk["Service"],
   directory: string,
   names: ReadonlyArray<string>,
-  pattern: RegExp
+  pattern: RegExp,
+  mode: "read" | "write" = "write"
 ): ReadonlyArray<Found> {
   const found: Array<Found> = []
   for (const name of names) {
     const match = pattern.exec(name)
     if (match === null) continue
     const path = disk.join(directory, name)
-    const file = disk.open(path, "write")
+    const file = disk.open(path, mode)
     found.push({ sequence: Number(match[1]), path, file, size: file.size() })
   }
   return found.sort((a, b) => a.sequence - b.sequence)

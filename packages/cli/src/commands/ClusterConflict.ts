@@ -1,0 +1,72 @@
+/** `cluster conflict`: prints a file of saved records (`server/replication/SavedFiles`) as the lines that `produce --json` reads. */
+import { type FileHandle, open } from "node:fs/promises"
+import { basename, dirname, resolve } from "node:path"
+import { HEADER_BYTES, isTransactional, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
+import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import { clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import { recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
+import type { Parsed } from "../args/Command.ts"
+import { CliFailure, usage } from "../CliFailure.ts"
+import { writeRecords } from "./RecordOutput.ts"
+
+const NAME = /^(\d+)\.(\d+)-\d+\.\d+\.log$/
+/** More than a broker accepts in one batch. */
+const BATCH_BYTES_MAX = 16 * 1024 * 1024
+const JSON_LINES = { json: true, keySeparator: undefined, delimiter: "\n" }
+
+export async function conflict(parsed: Parsed): Promise<number> {
+  const path = parsed.arguments[0]!
+  const [, partition, firstOffset] = NAME.exec(basename(path)) ?? []
+  if (partition === undefined) {
+    throw usage(`${path} is not named like a file of saved records: TOPIC/PARTITION.FIRST-LAST.TIME.log.`)
+  }
+  const topic = basename(dirname(resolve(path)))
+  const file = await open(path).catch((error: Error) => {
+    throw new CliFailure(`Cannot read ${path}: ${error.message}`)
+  })
+  let transactional = 0
+  try {
+    for await (const batch of batchesOf(file, path)) {
+      const records = recordsIn(batch, Number(firstOffset), path)
+      if (isTransactional(batch, 0)) transactional += records.length
+      await writeRecords(topic, Number(partition), records, JSON_LINES)
+    }
+  } finally {
+    await file.close()
+  }
+  if (transactional > 0) {
+    process.stderr.write(`${transactional} of these records belong to transactions, which may have been aborted.\n`)
+  }
+  return 0
+}
+
+async function* batchesOf(file: FileHandle, path: string): AsyncGenerator<Uint8Array> {
+  const { size } = await file.stat()
+  const read = async (position: number, length: number) => {
+    if (length < HEADER_BYTES || length > Math.min(size - position, BATCH_BYTES_MAX)) {
+      throw new CliFailure(`${path} is damaged: there is no whole record batch at byte ${position}.`)
+    }
+    return (await file.read(new Uint8Array(length), 0, length, position)).buffer
+  }
+  for (let position = 0; position < size; ) {
+    const batch = await read(position, sizeInBytes(await read(position, HEADER_BYTES), 0))
+    yield batch
+    position += batch.length
+  }
+}
+
+function recordsIn(batch: Uint8Array, firstOffset: number, path: string): ReadonlyArray<ReadRecord> {
+  const records: Array<ReadRecord> = []
+  const next = visitBatches({ records: batch, abortedTransactions: null }, firstOffset, (bytes, pos) => {
+    const reader = recordsOf(bytes, pos)
+    if (!("next" in reader)) return reader
+    while (reader.next()) {
+      const { offset, timestamp } = reader
+      if (offset < firstOffset) continue
+      records.push({ offset, timestamp, key: reader.key(), value: reader.value(), headers: reader.headers() })
+    }
+    return reader.malformed ? clientError("protocol", `A batch does not parse: ${reader.problem}.`) : undefined
+  })
+  if (typeof next !== "number") throw new CliFailure(`${path} is damaged. ${next.message}`)
+  return records
+}

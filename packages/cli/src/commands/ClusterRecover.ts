@@ -1,0 +1,65 @@
+/** `cluster recover`: turns the stopped survivor of a lost majority into a cluster of one. It works on the data directory alone. */
+import type { RecoveryReport, ReplicaState } from "@chronik-effect/core/metadata/SoleSurvivor.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../args/Command.ts"
+import { CliFailure, usage } from "../CliFailure.ts"
+import { renderTable } from "../render/table.ts"
+import { print, switched } from "./Flags.ts"
+
+/** Worst first. */
+const LOSSES: ReadonlyArray<readonly [ReplicaState, replica: string, loss: string]> = [
+  ["no-replica", "none", "all records; the partition restarts empty, at offset 0"],
+  ["being-copied", "being copied", "all records that were not copied yet"],
+  ["not-in-sync", "not in sync", "all records since it fell behind"],
+  ["in-sync", "in sync", "the last records, if only other nodes had them"],
+  ["leader", "leader", "nothing"],
+  ["only-replica", "the only one", "nothing"]
+]
+
+export async function recover(parsed: Parsed): Promise<number> {
+  const directory = parsed.flags.get("data-dir")?.[0]
+  if (directory === undefined) throw usage("Name the data directory of the surviving node: --data-dir DIR.")
+  const { recoverDirectory } = await import("@chronik-effect/server/cluster/Recovery.ts")
+  const report = await Effect.runPromise(
+    Effect.mapError(
+      recoverDirectory({ directory, execute: switched(parsed, "execute") }),
+      ({ message }) => new CliFailure(message)
+    )
+  )
+  print(switched(parsed, "json") ? JSON.stringify(report) : recoveryText(report))
+  return 0
+}
+
+export function recoveryText({ node, outcome, clusterId, removedNodes, partitions }: RecoveryReport): string {
+  if (outcome === "unchanged") return `Node ${node} is a cluster of one already. Nothing was changed.`
+  const rows = LOSSES.flatMap(([state, replica, loss]) => {
+    const affected = partitions.filter((one) => one.state === state)
+    return [...Map.groupBy(affected, ({ topic }) => topic)].map(([topic, some]) => [
+      topic,
+      ranges(some.map(({ partition }) => partition)),
+      replica,
+      loss
+    ])
+  })
+  const columns = ["TOPIC", "PARTITIONS", `REPLICA ON NODE ${node}`, "MAY BE LOST"].map((title) => ({ title }))
+  const hasLost = (topic: string) => partitions.some((one) => one.topic === topic && one.state === "no-replica")
+  const removed = removedNodes.length === 0 ? "" : ` Removed nodes: ${removedNodes.join(", ")}.`
+  return [
+    rows.length === 0 ? "There are no topics." : renderTable(columns, rows),
+    "",
+    `This is the state that node ${node} saw last. If the cluster ran on without it, all later records and changes are lost too.`,
+    ...(hasLost("__consumer_offsets") ? ["Some consumer groups lose their committed offsets."] : []),
+    ...(partitions.some(({ topic }) => topic === "__transaction_state")
+      ? ['Transactions can be left open: check with "transaction find-hanging" afterwards.']
+      : []),
+    outcome === "planned"
+      ? `Nothing was changed. If the other nodes are lost for good, add --execute to make node ${node} a cluster of one.${removed}`
+      : `Node ${node} is now a cluster of one, with the new ID ${clusterId}.${removed}\nStart it with its own address as the only --peer. Other nodes can join with empty data directories ("cluster add-node").`
+  ].join("\n")
+}
+
+/** `0-2,5` for ascending numbers. */
+const ranges = (numbers: ReadonlyArray<number>): string =>
+  [...Map.groupBy(numbers, (number, i) => number - i).values()]
+    .map((run) => (run.length === 1 ? `${run[0]}` : `${run[0]}-${run.at(-1)}`))
+    .join(",")

@@ -1,0 +1,110 @@
+/**
+ * Detects that the cluster's metadata log has lost entries that this node has acted on.
+ *
+ * That happens when a voter is restored from a snapshot of its volume and forms a majority with a voter that was behind. The cluster then
+ * gives out the same leader epochs and WAL streams a second time, so this node could no longer tell its records from the leader's. It
+ * must not let the leader replace such entries.
+ *
+ * A restart forgets the commit index. Partition logs prove a part of it: a log holds an epoch only if the entry that began the epoch was
+ * committed. Other lost entries, such as fences, harm no record and are truncated like any uncommitted ones.
+ */
+import { decodeCommand } from "../metadata/CommandCodec.ts"
+import type { MetadataImage, PartitionImage } from "../metadata/MetadataImage.ts"
+import { replay } from "../metadata/Replay.ts"
+import { decodeSnapshot } from "../metadata/Snapshot.ts"
+import { type Entry, EntryKind } from "../raft/Entry.ts"
+import type { Message, SnapshotChunk } from "../raft/Message.ts"
+import { Assembly } from "../raft/SnapshotAssembly.ts"
+
+export interface HistoryPorts {
+  /** What is applied. */
+  readonly image: () => MetadataImage
+  readonly term: () => number
+  readonly entryAt: (index: number) => Entry | undefined
+  readonly contradictedAt: (message: Message) => number | undefined
+  /** The newest epoch in this node's log of a partition, -1 for none. Undefined until the partition logs are read. */
+  readonly latestEpoch: () => ((stream: number) => number) | undefined
+}
+
+/** `undecided`: drop the message; the leader sends it again. */
+export type Verdict = "consistent" | "undecided" | "forked"
+
+/** A partition whose local log holds the epoch of `placed`. */
+interface Proof {
+  readonly topicId: string
+  readonly placed: PartitionImage
+}
+
+/** `image` with the commands of consecutive entries applied, committed or not. */
+export const replayed = (image: MetadataImage, entryAt: (index: number) => Entry | undefined): MetadataImage => {
+  let result = image
+  for (let entry = entryAt(Math.max(1, image.offset)); entry !== undefined; entry = entryAt(entry.index + 1)) {
+    const { kind, payload, index } = entry
+    if (kind === EntryKind.Command) result = replay(result, decodeCommand(payload), index).image
+  }
+  return result
+}
+
+export class KnownHistory {
+  readonly #ports: HistoryPorts
+  #assembly: Assembly | undefined
+
+  constructor(ports: HistoryPorts) {
+    this.#ports = ports
+  }
+
+  /** Call before the message is stepped. Costs a replay only if the message would replace a part of the log. */
+  check(message: Message): Verdict {
+    const ports = this.#ports
+    const index = ports.contradictedAt(message)
+    if (index !== undefined && index < ports.image().offset) return "forked"
+    const isChunk = message._tag === "SnapshotChunk" && message.term >= ports.term()
+    if (message._tag === "Append" && message.previousIndex > 0) this.#assembly = undefined
+    if (index === undefined && !isChunk) return "consistent"
+    const latestEpoch = ports.latestEpoch()
+    if (latestEpoch === undefined) return "undecided"
+    const theirs = isChunk ? this.#assemble(message) : undefined
+    if (index === undefined && theirs === undefined) return "consistent"
+    const own = replayed(ports.image(), ports.entryAt)
+    const proofs = proofsIn(own, latestEpoch)
+    const committedOffset = proofs.reduce((most, { placed }) => Math.max(most, placed.electedAt), 0)
+    if (index !== undefined && index < committedOffset) return "forked"
+    if (theirs === undefined) return "consistent"
+    return lacksProven(theirs, proofs) || hasOtherStarts(theirs, own, committedOffset) ? "forked" : "consistent"
+  }
+
+  /** The leader's image, with the last chunk of its snapshot. */
+  #assemble(chunk: SnapshotChunk): MetadataImage | undefined {
+    if (this.#assembly?.belongs(chunk) !== true) this.#assembly = new Assembly(chunk)
+    const assembly = this.#assembly!
+    assembly.add(chunk)
+    if (!assembly.complete) return undefined
+    this.#assembly = undefined
+    return decodeSnapshot(assembly.finish().payload)
+  }
+}
+
+const proofsIn = (image: MetadataImage, latestEpoch: (stream: number) => number): ReadonlyArray<Proof> =>
+  [...image.topics()].flatMap(({ topicId, partitions }) =>
+    partitions.filter((one) => latestEpoch(one.stream) >= one.leaderEpoch).map((placed) => ({ topicId, placed }))
+  )
+
+/** In one history, epochs and the offsets of their elections rise together, and a stream is given out once. */
+const lacksProven = (theirs: MetadataImage, proofs: ReadonlyArray<Proof>): boolean => {
+  const streams = new Set([...theirs.topics()].flatMap(({ partitions }) => partitions.map(({ stream }) => stream)))
+  return proofs.some(({ topicId, placed: { partition, stream, leaderEpoch, electedAt } }) => {
+    if (electedAt > theirs.offset) return false
+    const other = theirs.topicById(topicId)?.partitions[partition]
+    if (other === undefined) return stream >= theirs.nextStream || streams.has(stream)
+    if (other.stream !== stream || other.leaderEpoch < leaderEpoch) return true
+    return other.leaderEpoch === leaderEpoch ? other.electedAt !== electedAt : other.electedAt <= electedAt
+  })
+}
+
+/** The restored node registers right after the fork, at an offset where this node has another entry. */
+const hasOtherStarts = (theirs: MetadataImage, own: MetadataImage, committedOffset: number): boolean =>
+  [...theirs.brokers.values()].some(({ nodeId, registeredAt, incarnation }) => {
+    const known = own.brokers.get(nodeId)
+    if (known === undefined || registeredAt > committedOffset || known.registeredAt > registeredAt) return false
+    return known.incarnation !== incarnation
+  })

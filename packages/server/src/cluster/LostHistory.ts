@@ -1,0 +1,63 @@
+/**
+ * Watches the messages of the metadata log for signs that a data directory was restored from a snapshot: this node's own (`Raft.forgotten`),
+ * which the leader repairs, or another node's (`core/node/KnownHistory`), which ends this node before anything is overwritten.
+ */
+import { KnownHistory } from "@chronik-effect/core/node/KnownHistory.ts"
+import type { Message } from "@chronik-effect/core/raft/Message.ts"
+import { Context, Data, Deferred, Effect, Exit, Layer } from "effect"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+
+export class HistoryForked extends Data.TaggedError("HistoryForked")<{ readonly directory: string }> {
+  override get message() {
+    return `The cluster has lost metadata that this node knows to be committed, probably because another node was restored from a snapshot. ${this.directory} may hold acknowledged records that the cluster lacks, and is left as it is. Start the node again. If this error repeats, move the directory aside and start the node with an empty one; "chronik-effect cluster recover" makes the old directory readable as a separate cluster.`
+  }
+}
+
+export class LostHistory extends Context.Service<
+  LostHistory,
+  {
+    /** Hands a peer's message to the metadata log, unless it contradicts what this node knows to be committed. */
+    readonly step: (message: Message) => void
+    /** The partition logs are read. Messages that would replace entries are dropped until then. */
+    readonly logsRead: (latestEpoch: (stream: number) => number) => void
+    /** Completes when the node must end. */
+    readonly forked: Effect.Effect<HistoryForked>
+  }
+>()("chronik/LostHistory") {
+  static readonly layer: Layer.Layer<LostHistory, never, MetadataStore | NodeConfig> = Layer.effect(
+    LostHistory,
+    Effect.suspend(() => make())
+  )
+}
+
+const WENT_BACK =
+  "This node's metadata log lacks entries that it had acknowledged: its data directory was restored from a snapshot, or its disk lost synced writes. The node copies the entries again, and until then votes as if it had them."
+
+const make = Effect.fnUntraced(function* () {
+  const { shared, image } = yield* MetadataStore
+  const { dataDir, durability } = yield* NodeConfig
+  if (shared === undefined) return yield* Effect.die("the metadata log of a cluster is shared")
+  const { log } = shared
+  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const forked = Deferred.makeUnsafe<HistoryForked>()
+  // Without fsync a power cut keeps any part of the last writes, so a partition log proves nothing about the metadata log.
+  const isProof = durability === "durable"
+  let epochOf: ((stream: number) => number) | undefined = isProof ? undefined : () => -1
+  const history = new KnownHistory({ ...log, image, latestEpoch: () => epochOf })
+  return LostHistory.of({
+    step: (message) => {
+      if (Deferred.isDoneUnsafe(forked)) return
+      const verdict = history.check(message)
+      if (verdict === "forked") Deferred.doneUnsafe(forked, Exit.succeed(new HistoryForked({ directory: dataDir })))
+      if (verdict !== "consistent") return
+      const knew = log.hasForgotten()
+      log.step(message)
+      if (!knew && log.hasForgotten()) runFork(Effect.logWarning(WENT_BACK))
+    },
+    logsRead: (latestEpoch) => {
+      if (isProof) epochOf = latestEpoch
+    },
+    forked: Deferred.await(forked)
+  })
+})

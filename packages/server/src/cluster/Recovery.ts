@@ -1,0 +1,115 @@
+/**
+ * `cluster recover`: turns the data directory of a stopped node into a cluster of one (`core/metadata/SoleSurvivor`).
+ *
+ * It writes one metadata snapshot that lies beyond every entry of the log, and touches neither the WAL nor a partition. The cluster gets
+ * a new ID, so that its former members fail the handshake. `cluster.json` is marked first and unmarked last: after a crash in between the
+ * node does not start until the command has run again.
+ */
+import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
+import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { decodeSnapshot, encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
+import {
+  type RecoveryReport,
+  soleSurvivorImage,
+  survivingPartitions
+} from "@chronik-effect/core/metadata/SoleSurvivor.ts"
+import { replayed } from "@chronik-effect/core/node/KnownHistory.ts"
+import { decodeConfiguration } from "@chronik-effect/core/raft/ConfigurationCodec.ts"
+import { EntryKind } from "@chronik-effect/core/raft/Entry.ts"
+import type { Geometry } from "@chronik-effect/core/wal/Block.ts"
+import { Data, Effect, Random } from "effect"
+import { lockDirectory } from "../io/DirectoryLock.ts"
+import { attemptDisk, Disk, DiskError } from "../io/Disk.ts"
+import * as DiskNode from "../io/DiskNode.ts"
+import { recoverLog } from "../metadata/RaftRecovery.ts"
+import * as SnapshotFile from "../metadata/SnapshotFile.ts"
+import { NODE_FILE, readNodeFile } from "../storage/directory/NodeFile.ts"
+import { type FrameVisitor, WalCorrupt } from "../storage/wal/Wal.ts"
+import { GEOMETRY } from "../storage/wal/WalLayer.ts"
+import { visitMetadata } from "../storage/wal/WalRecovery.ts"
+import { type ClusterFile, loadClusterFile, writeClusterFile } from "./ClusterFile.ts"
+
+export class RecoveryRefused extends Data.TaggedError("RecoveryRefused")<{ readonly message: string }> {}
+
+export interface RecoveryOptions {
+  readonly directory: string
+  /** False: only report. */
+  readonly execute: boolean
+  readonly geometry?: Geometry
+}
+
+/** The caller holds the lock of the directory. */
+export const recover = Effect.fnUntraced(function* (options: RecoveryOptions) {
+  const { directory, execute } = options
+  const disk = yield* Disk
+  const identity = yield* readNodeFile(disk, disk.join(directory, NODE_FILE))
+  const self = { node: identity.nodeId, directoryId: identity.directoryId }
+  // A node that ran alone before it got peers has no such file.
+  const file = (yield* loadClusterFile(directory)) ?? { clusterId: identity.clusterId, voters: [self] }
+  const files = SnapshotFile.make(disk, disk.join(directory, "metadata"))
+  const { image, members, endOffset, term } = yield* readMetadata(options, files, file)
+  const others = new Set([...members.map(({ node }) => node), ...image.brokers.keys()])
+  others.delete(self.node)
+  const partitions = survivingPartitions(image, self)
+  const report = {
+    node: self.node,
+    clusterId: file.clusterId,
+    removedNodes: [...others].sort((a, b) => a - b),
+    partitions
+  }
+  const isMarked = "recovering" in file || "refused" in file || "removed" in file
+  const isAlone = others.size === 0 && partitions.every(({ state }) => state === "only-replica")
+  if (isAlone && !isMarked) return { ...report, outcome: "unchanged" } satisfies RecoveryReport
+  if (!execute) return { ...report, outcome: "planned" } satisfies RecoveryReport
+  const random = yield* Effect.replicateEffect(Random.nextIntBetween(0, 255), 16)
+  const next = { clusterId: makeUuid(Uint8Array.from(random)), voters: [self] }
+  const payload = encodeSnapshot(soleSurvivorImage(image, self, next.clusterId, endOffset + 1))
+  yield* writeClusterFile(directory, { ...file, recovering: true })
+  yield* files.save({ endOffset: endOffset + 1, term, configuration: { voters: [self], learners: [] }, payload })
+  yield* writeClusterFile(directory, next)
+  return { ...report, clusterId: next.clusterId, outcome: "recovered" } satisfies RecoveryReport
+})
+
+/** Every entry counts: the last ones may have been committed without this node hearing of it. */
+const readMetadata = Effect.fnUntraced(function* (
+  { directory, geometry = GEOMETRY }: RecoveryOptions,
+  files: SnapshotFile.SnapshotFiles,
+  { clusterId, voters }: ClusterFile
+) {
+  const disk = yield* Disk
+  const metadata = (visit: FrameVisitor) => visitMetadata(disk, disk.join(directory, "wal"), geometry, visit)
+  const bootstrap = { voters, learners: [] }
+  const log = yield* Effect.catchDefect(
+    recoverLog({ recovered: { metadata } }, files, { bootstrap, isAlone: false }),
+    (error) => (error instanceof WalCorrupt || error instanceof DiskError ? Effect.fail(error) : Effect.die(error))
+  )
+  const { snapshot, entries } = log.recovered
+  const firstIndex = (snapshot?.index ?? 0) + 1
+  const base = snapshot === undefined ? emptyImage(clusterId) : decodeSnapshot(snapshot.payload)
+  // The oldest term, because the vote of a later one may still be in the page cache only. No former member compares it.
+  const term = snapshot?.term ?? entries[0]?.term
+  if (term === undefined) {
+    return yield* new RecoveryRefused({ message: `${directory} holds no metadata, so there is nothing to recover.` })
+  }
+  const changed = entries.findLast(({ kind }) => kind === EntryKind.Configuration)
+  const configuration = (changed && decodeConfiguration(changed.payload)) ?? snapshot?.configuration ?? bootstrap
+  return {
+    image: replayed(base, (index) => entries[index - firstIndex]),
+    members: [...configuration.voters, ...configuration.learners],
+    endOffset: firstIndex + entries.length,
+    term
+  }
+})
+
+/** On this machine's disk. Fails if a process uses the directory. */
+export const recoverDirectory = (options: RecoveryOptions) =>
+  Effect.gen(function* () {
+    const disk = yield* Disk
+    const { directory } = options
+    if (!(yield* attemptDisk(() => disk.exists(disk.join(directory, NODE_FILE))))) {
+      return yield* new RecoveryRefused({ message: `${directory} is not a data directory: it has no ${NODE_FILE}.` })
+    }
+    yield* lockDirectory(directory)
+    const report: RecoveryReport = yield* recover(options)
+    return report
+  }).pipe(Effect.scoped, Effect.provide(DiskNode.layer))

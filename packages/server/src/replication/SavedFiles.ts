@@ -1,0 +1,98 @@
+/**
+ * Files with records that a follower truncated: `FOLDER/<topic>/<partition>.<first offset>-<last offset>.<Unix time in ms>.log`.
+ *
+ * A file holds whole record batches in Kafka's segment format, exactly as the log had them. It is written as `….tmp`, synced and renamed.
+ */
+import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
+import { Effect } from "effect"
+import { attemptDisk, type Disk, type DiskFile, diskCallback } from "../io/Disk.ts"
+import type { PartitionStore } from "../storage/log/PartitionStore.ts"
+import { StorageError } from "../storage/log/SegmentsContext.ts"
+
+const NAME = /^(\d+)\.\d+-\d+\.(\d+)\.log$/
+const PIECE_BYTES = 1 << 20
+
+export interface SavedFile {
+  readonly path: string
+  readonly topic: string
+  readonly partition: number
+  readonly savedMillis: number
+}
+
+/** Throws `DiskError`. Ignores other files, such as an operator's notes. */
+export const listSaved = (disk: Disk["Service"], folder: string): ReadonlyArray<SavedFile> =>
+  disk.list(folder).flatMap((topic) =>
+    disk.list(disk.join(folder, topic)).flatMap((name) => {
+      const [, partition, millis] = NAME.exec(name) ?? []
+      const path = disk.join(folder, topic, name)
+      return partition === undefined ? [] : [{ path, topic, partition: Number(partition), savedMillis: Number(millis) }]
+    })
+  )
+
+/** Throws `DiskError`. Call only while no file is being written. */
+export const removeUnfinished = (disk: Disk["Service"], folder: string): void => {
+  for (const topic of disk.list(folder)) {
+    for (const name of disk.list(disk.join(folder, topic))) {
+      if (name.endsWith(".log.tmp")) disk.remove(disk.join(folder, topic, name))
+    }
+  }
+}
+
+export interface SaveOptions {
+  readonly folder: string
+  readonly fromOffset: number
+  readonly endOffset: number
+  /** Called before each piece is written. False: the save fails. */
+  readonly mayWrite: (bytes: number) => boolean
+}
+
+/** Durable when it completes. */
+export const saveRecords = Effect.fnUntraced(function* (store: PartitionStore, options: SaveOptions) {
+  const { disk, dataDirectory, nowMillis } = store.context
+  const { topic, partition } = store.identity
+  const { folder, fromOffset, endOffset } = options
+  const directory = disk.join(folder, topic)
+  const savedMillis = Math.floor(nowMillis())
+  const path = disk.join(directory, `${partition}.${fromOffset}-${endOffset - 1}.${savedMillis}.log`)
+  const temporary = `${path}.tmp`
+  yield* attemptDisk(() => disk.makeDirectory(directory))
+  yield* Effect.acquireUseRelease(
+    attemptDisk(() => disk.open(temporary, "create")),
+    (file) => copy(store, file, options),
+    (file) => Effect.sync(() => file.close())
+  ).pipe(Effect.tapError(() => attemptDisk(() => disk.remove(temporary))))
+  yield* attemptDisk(() => disk.rename(temporary, path))
+  for (const parent of [directory, folder, dataDirectory]) {
+    yield* diskCallback((done) => disk.syncDirectoryLater(parent, done))
+  }
+  return { path, topic, partition, savedMillis } satisfies SavedFile
+})
+
+const copy = Effect.fnUntraced(function* (store: PartitionStore, file: DiskFile, options: SaveOptions) {
+  const { fromOffset, endOffset, mayWrite } = options
+  let position = 0
+  for (let offset = fromOffset; offset < endOffset; ) {
+    const { bytes, nextOffset } = yield* readPiece(store, offset, endOffset)
+    if (bytes.length === 0) return yield* new StorageError({ path: file.path, reason: "the log changed meanwhile" })
+    if (!mayWrite(bytes.length))
+      return yield* new StorageError({ path: file.path, reason: "the folder is at its limit" })
+    yield* diskCallback((done) => file.writeLater(bytes, 0, bytes.length, position, done))
+    position += bytes.length
+    offset = nextOffset
+  }
+  yield* diskCallback((done) => file.datasync(done))
+})
+
+const readPiece = Effect.fnUntraced(function* (store: PartitionStore, offset: number, endOffset: number) {
+  const warm = yield* Effect.try({
+    try: () => store.read(offset, endOffset, PIECE_BYTES, true),
+    catch: (error) => {
+      if (error instanceof StorageError) return error
+      throw error
+    }
+  })
+  const { slices, leases, nextOffset } = warm.cold === undefined ? warm : yield* store.readCold(warm.cold)
+  const bytes = concatBytes(slices)
+  for (const lease of leases) lease.release()
+  return { bytes, nextOffset }
+})

@@ -1,0 +1,234 @@
+/**
+ * Saves the records that a follower is about to truncate (`SavedFiles`). The leader's frame waits here until the file is durable.
+ *
+ * - `conflicts/`: some of the records were known to be committed. The log is not truncated before they are saved, and the node reports
+ *   `records-conflict` for as long as the file is there.
+ * - `truncated/`: they were not known to be committed, as after most failovers, or an unclean election gave them up. A node cannot always
+ *   know what was acknowledged, so they are kept for a day, within a size limit. A failure to save them does not hold up the replica.
+ */
+import type { Problem } from "@chronik-effect/core/node/Problem.ts"
+import { ownedFrame } from "@chronik-effect/core/peer/ReplicaCodec.ts"
+import type { Frame } from "@chronik-effect/core/replication/Frame.ts"
+import type { Discard, SaveState } from "@chronik-effect/core/replication/Output.ts"
+import { comparePoints } from "@chronik-effect/core/replication/Point.ts"
+import { Effect, Queue } from "effect"
+import { supervise } from "../actor/Supervisor.ts"
+import { attemptDisk, type Disk } from "../io/Disk.ts"
+import { NodeHealth, type ProblemList } from "../observe/NodeHealth.ts"
+import type { PartitionStore } from "../storage/log/PartitionStore.ts"
+import type { StoreContext } from "../storage/log/SegmentsContext.ts"
+import type { FrameQueue } from "./FrameQueue.ts"
+import type { ReplicaWrites } from "./ReplicaWrites.ts"
+import { listSaved, removeUnfinished, type SavedFile, saveRecords } from "./SavedFiles.ts"
+
+export const CONFLICTS_FOLDER = "conflicts"
+export const TRUNCATED_FOLDER = "truncated"
+
+const TRUNCATED_BYTES_MAX = 2 ** 30
+/** Counted for each file on top of its size, which also limits their number. */
+const FILE_BYTES = 16 * 1024
+const TRUNCATED_KEPT_MS = 24 * 3_600_000
+/** How often the folders are listed: while a conflict is reported, and while only truncated records are kept. */
+const CONFLICTS_CHECK_MS = 2_000
+const TRUNCATED_CHECK_MS = 600_000
+const SAVES_AT_ONCE = 8
+
+interface Save {
+  readonly store: PartitionStore
+  readonly discard: Discard
+  frame: Frame<Uint8Array> | undefined
+  state: SaveState
+}
+
+interface Parts {
+  readonly context: StoreContext
+  /** Completes when the stores hold everything that the replicas have written. */
+  readonly written: Effect.Effect<void>
+  /** Hands a frame to its replica again. */
+  readonly redeliver: (frame: Frame<Uint8Array>) => void
+}
+
+const KIND = "records-conflict"
+
+export class SavedRecords {
+  readonly #parts: Parts
+  readonly #health: ProblemList
+  /** At most one per replica. */
+  readonly #saves = new WeakMap<PartitionStore, Save>()
+  readonly #queue: Queue.Queue<Save>
+  /** Conflicts that could not be saved yet, with the error. */
+  readonly #unsaved = new Map<PartitionStore, string>()
+  /** Sizes of the files in `truncated/` by path, and what they count against the limit. */
+  #sizes = new Map<string, number>()
+  #truncatedBytes = 0
+
+  constructor(parts: Parts, health: ProblemList, queue: Queue.Queue<Save>) {
+    this.#parts = parts
+    this.#health = health
+    this.#queue = queue
+  }
+
+  /** See `ReplicaShell.save`. The bytes of the frame are lent. */
+  save(store: PartitionStore, discard: Discard, frame: Frame<Uint8Array>): SaveState {
+    if (discard.fromOffset === discard.end.offset) return "saved"
+    const known = this.#saves.get(store)
+    if (known !== undefined && known.state !== "saving" && covers(known.discard, discard)) {
+      this.#saves.delete(store)
+      return known.state
+    }
+    if (known?.state === "saving") known.frame = ownedFrame(frame)
+    else {
+      const save: Save = { store, discard, frame: ownedFrame(frame), state: "saving" }
+      this.#saves.set(store, save)
+      Queue.offerUnsafe(this.#queue, save)
+    }
+    return "saving"
+  }
+
+  /** One fiber saves and lists in turns, so that a listing never meets a file that is being written. */
+  readonly run = Effect.forever(
+    Effect.gen({ self: this }, function* (this: SavedRecords) {
+      const checkMs = yield* this.#check()
+      const next = Queue.takeAll(this.#queue)
+      const saves = yield* checkMs === undefined
+        ? next
+        : Effect.timeoutOrElse(next, { duration: checkMs, orElse: none })
+      yield* Effect.forEach(saves, (save) => this.#save(save), { concurrency: SAVES_AT_ONCE, discard: true })
+    })
+  )
+
+  #save(save: Save): Effect.Effect<void> {
+    const { store, discard } = save
+    const { fromOffset, end, reason } = discard
+    const { topic, partition } = store.identity
+    const isConflict = reason === "committed"
+    const what = `Offsets ${fromOffset} to ${end.offset - 1} of ${topic}-${partition}`
+    const folder = this.#folder(isConflict ? CONFLICTS_FOLDER : TRUNCATED_FOLDER)
+    const mayWrite = (bytes: number) => isConflict || this.#hasRoom(bytes)
+    const saving = saveRecords(store, { folder, fromOffset, endOffset: end.offset, mayWrite })
+    return Effect.matchEffect(Effect.andThen(this.#parts.written, saving), {
+      onSuccess: ({ path }) => {
+        this.#unsaved.delete(store)
+        this.#finish(save, "saved")
+        if (isConflict) return Effect.void
+        const kept = `are truncated and kept in ${path} for 24 hours.`
+        return reason === "unclean"
+          ? Effect.logWarning(`${what}, which an unclean election gave up, ${kept}`)
+          : Effect.logInfo(`${what}, which were not known to be committed, ${kept}`)
+      },
+      onFailure: ({ message }) => {
+        if (!isConflict) {
+          this.#finish(save, "not-saved")
+          return Effect.logWarning(`${what} are truncated without a copy. ${message}`)
+        }
+        // The leader repeats its frame, which starts the next attempt.
+        this.#saves.delete(store)
+        this.#unsaved.set(store, message.replace(/\.\d+\.log\.tmp/, ".….log"))
+        return Effect.void
+      }
+    })
+  }
+
+  /** Counts the bytes until the next check finds the real sizes. */
+  #hasRoom(bytes: number): boolean {
+    this.#truncatedBytes += bytes + FILE_BYTES
+    return this.#truncatedBytes <= TRUNCATED_BYTES_MAX
+  }
+
+  #finish(save: Save, state: SaveState): void {
+    const frame = save.frame!
+    save.state = state
+    save.frame = undefined
+    this.#parts.redeliver(frame)
+  }
+
+  /** Returns the time until the next check; undefined if there is nothing to watch. */
+  #check(): Effect.Effect<number | undefined> {
+    return attemptDisk(() => {
+      const hasConflicts = this.#reportConflicts()
+      const hasTruncated = this.#expireTruncated()
+      return hasConflicts ? CONFLICTS_CHECK_MS : hasTruncated ? TRUNCATED_CHECK_MS : undefined
+    }).pipe(
+      Effect.catch(({ message }) =>
+        Effect.as(Effect.logWarning(`The files of truncated records cannot be checked. ${message}`), TRUNCATED_CHECK_MS)
+      )
+    )
+  }
+
+  #reportConflicts(): boolean {
+    const { disk } = this.#parts.context
+    const folder = this.#folder(CONFLICTS_FOLDER)
+    const problems = new Map<string, Problem>()
+    const add = (topic: string, partition: number, message: string) =>
+      problems.set(`${topic}/${partition}`, { kind: KIND, topic, partition, message })
+    for (const files of Map.groupBy(listSaved(disk, folder), (file) => `${file.topic}/${file.partition}`).values()) {
+      add(files[0]!.topic, files[0]!.partition, conflictMessage(disk, files))
+    }
+    for (const [{ identity, deleted }, error] of this.#unsaved) {
+      if (!deleted) add(identity.topic, identity.partition, unsavedMessage(error))
+    }
+    for (const store of this.#unsaved.keys()) if (store.deleted) this.#unsaved.delete(store)
+    for (const problem of this.#health.all) {
+      if (problem.kind === KIND && !problems.has(`${problem.topic}/${problem.partition}`)) this.#health.clear(problem)
+    }
+    for (const problem of problems.values()) this.#health.report(problem)
+    removeUnfinished(disk, folder)
+    return problems.size > 0
+  }
+
+  #expireTruncated(): boolean {
+    const { disk, nowMillis } = this.#parts.context
+    const folder = this.#folder(TRUNCATED_FOLDER)
+    removeUnfinished(disk, folder)
+    const sizes = new Map<string, number>()
+    for (const { path, savedMillis } of listSaved(disk, folder)) {
+      if (nowMillis() - savedMillis > TRUNCATED_KEPT_MS) disk.remove(path)
+      else sizes.set(path, this.#sizes.get(path) ?? sizeOf(disk, path))
+    }
+    this.#sizes = sizes
+    this.#truncatedBytes = [...sizes.values()].reduce((sum, size) => sum + size + FILE_BYTES, 0)
+    return sizes.size > 0
+  }
+
+  #folder(name: string): string {
+    const { disk, dataDirectory } = this.#parts.context
+    return disk.join(dataDirectory, name)
+  }
+}
+
+const none = () => Effect.succeed<ReadonlyArray<Save>>([])
+
+/** Equal ends mean equal logs. */
+const covers = (saved: Discard, wanted: Discard): boolean =>
+  saved.fromOffset <= wanted.fromOffset && comparePoints(saved.end, wanted.end) === 0 && saved.reason === wanted.reason
+
+const sizeOf = (disk: Disk["Service"], path: string): number => {
+  const file = disk.open(path, "read")
+  try {
+    return file.size()
+  } finally {
+    file.close()
+  }
+}
+
+const LOST = "The leader lacks records that were committed, probably because another node was restored from a snapshot."
+
+const conflictMessage = (disk: Disk["Service"], files: ReadonlyArray<SavedFile>): string => {
+  const more = files.length > 1 ? ` and ${files.length - 1} more in that folder` : ""
+  return `${LOST} They are saved in ${disk.absolute(files[0]!.path)}${more}. "chronik-effect cluster conflict FILE" prints them for "produce --json". Move or delete the file to clear this problem.`
+}
+
+const unsavedMessage = (error: string): string =>
+  `${LOST} The replica does not follow the leader until it has saved them, and keeps trying. ${error}`
+
+export const makeSavedRecords = Effect.fnUntraced(function* (
+  context: StoreContext,
+  { written }: ReplicaWrites,
+  frames: FrameQueue
+) {
+  const parts: Parts = { context, written, redeliver: (frame) => frames.receive(frame) }
+  const saved = new SavedRecords(parts, yield* NodeHealth, yield* Queue.unbounded<Save>())
+  const waits = { queue: "records to save", time: "the next check of saved records" }
+  yield* supervise({ name: "saved records", part: "partitions", waits, restart: "always" }, saved.run)
+  return saved
+})
