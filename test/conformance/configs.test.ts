@@ -72,6 +72,7 @@ const ABSENT: Readonly<Record<string, string>> = {
 /** Keys of ours that Kafka shows to nobody. */
 const ADDED: Readonly<Record<string, string>> = {
   "allow.everyone.if.no.acl.found": "a key of Kafka's authorizer, which is a plugin there",
+  "disk.stall.timeout.ms": "when a disk counts as stalled",
   "audit.log.enable": "who did what, in the log",
   "log.scrub.bytes.per.second": "Kafka has no scrub",
   "log.scrub.interval.ms": "Kafka has no scrub",

@@ -345,6 +345,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
         directory: `${directory}/wal`,
         durability: config.durability,
         startBlocks: WAL_START_BLOCKS,
+        stallMs: broker.integer("disk.stall.timeout.ms"),
         lockLost
       })
     )

@@ -222,6 +222,13 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     `${ALONE}A node silent for this long is fenced; one whose process has ended at once.`,
     { min: 50 }
   ),
+  define(
+    "disk.stall.timeout.ms",
+    "int",
+    10_000,
+    "A node reports its disk as stalled when one write or fsync takes this long. In a cluster it then gives up its leaderships.",
+    { min: 100 }
+  ),
   define("controlled.shutdown.enable", "boolean", true, `${KEPT}A node that stops in order always hands over.`),
   define(
     "metadata.log.max.record.bytes.between.snapshots",

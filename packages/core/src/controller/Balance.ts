@@ -7,6 +7,7 @@
  * get their leaderships back at an interval, with a timer only while some are elsewhere.
  */
 import { countedReplicas } from "../metadata/Replicas.ts"
+import { isSick } from "../metadata/SickNodes.ts"
 import { failureOf } from "./Failures.ts"
 import type { HandOver, Tracked } from "./PartitionTable.ts"
 import { Revisit } from "./Revisit.ts"
@@ -80,7 +81,7 @@ export class Balance {
     return this.#port.isDraining(tracked.image.leader) ? this.#candidates(tracked)[0] : undefined
   }
 
-  /** Who could take over now, in order of preference: live, in sync, and there to stay. */
+  /** Who could take over now, in order of preference: live, healthy, in sync, and there to stay. */
   #candidates(tracked: Tracked): ReadonlyArray<number> {
     const { image } = tracked
     return countedReplicas(image)
@@ -88,6 +89,7 @@ export class Balance {
       .filter((replica) => failureOf(this.#work, tracked, replica.node) === undefined)
       .filter((replica) => this.#work.isLive(replica) && !this.#port.isDraining(replica.node))
       .map((replica) => replica.node)
+      .filter((node) => !isSick(this.#work.image.brokers, node))
   }
 
   /** The preferred replica, if it could take over; undefined also when it leads already. */

@@ -21,6 +21,7 @@
 import { assert } from "../base/Assert.ts"
 import type { PartitionOp } from "../metadata/Command.ts"
 import { countedReplicas, leaderReplica, majorityOf } from "../metadata/Replicas.ts"
+import { isSick, isWritableWithout } from "../metadata/SickNodes.ts"
 import type { ReplicaId } from "../replication/Frame.ts"
 import type { Point } from "../replication/Point.ts"
 import { choose, chooseAmongAll, chooseUnclean, type Promised } from "./Choice.ts"
@@ -144,17 +145,25 @@ export class Elections {
     // Rule 12. Somebody has promised more than the image says, so his leader no longer reaches him: resolve it.
     if (tracked.promised > tracked.image.leaderEpoch) return true
     if (tracked.handOver?.ready === true) return true
-    return this.#isForced(tracked)
+    return this.#isPassedOver(tracked, tracked.image.leader) || this.#isForced(tracked)
+  }
+
+  /** A node with a full or stalled disk leads only where no healthy majority exists, so that the partition stays readable. */
+  #isPassedOver(tracked: Tracked, node: number): boolean {
+    return isSick(this.#work.image.brokers, node) && this.#hasHealthyMajorityWithout(tracked, node)
+  }
+
+  #hasHealthyMajorityWithout(tracked: Tracked, without: number): boolean {
+    const isHealthy = (node: number) => failureOf(this.#work, tracked, node) === undefined
+    return isWritableWithout(this.#work.image.brokers, tracked.image, (node) => node === without || !isHealthy(node))
   }
 
   /** Rule 15. Only where the others could do better, and with a growing pause, so that leadership is not passed round. */
   #isForced(tracked: Tracked): boolean {
-    const isHealthy = (node: number) => failureOf(this.#work, tracked, node) === undefined
-    if (!tracked.lacking && !tracked.offline && isHealthy(tracked.image.leader)) return false
+    const { leader } = tracked.image
+    if (!tracked.lacking && !tracked.offline && failureOf(this.#work, tracked, leader) === undefined) return false
+    if (!this.#hasHealthyMajorityWithout(tracked, leader)) return false
     const { nowMs, options } = this.#work
-    const counted = countedReplicas(tracked.image)
-    const others = this.#live(tracked).filter(({ node }) => node !== tracked.image.leader && isHealthy(node))
-    if (others.length < majorityOf(counted.length)) return false
     const pauseMs = Math.min(options.quorumBackoffMs * 2 ** Math.min(tracked.forced, 16), options.quorumBackoffMsMax)
     if (nowMs - tracked.forcedAtMs > 2 * options.quorumBackoffMsMax) tracked.forced = 0
     else if (nowMs - tracked.forcedAtMs < pauseMs) {
@@ -342,11 +351,16 @@ export class Elections {
       const failure = failureOf(this.#work, tracked, node)
       // A replica that stopped after it answered may have told too low a position.
       if (position === undefined || failure === "stopped") continue
+      if (this.#isPassedOver(tracked, node)) continue
       found.push({
         ...replica,
         position,
         electable: this.#work.isLive(replica) && !(tracked.offline && node === tracked.image.leader),
-        avoided: (tracked.lacking && node === tracked.image.leader) || this.#isDraining(node) || failure !== undefined,
+        avoided:
+          (tracked.lacking && node === tracked.image.leader) ||
+          this.#isDraining(node) ||
+          failure !== undefined ||
+          isSick(this.#work.image.brokers, node),
         inSync: tracked.image.isr.includes(node)
       })
     }

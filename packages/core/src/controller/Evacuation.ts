@@ -10,6 +10,7 @@
  */
 import { placeReplacement } from "../metadata/Placement.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
+import { storesRecords } from "../metadata/SickNodes.ts"
 import { isLeaving, standingCommand, standingOf } from "../metadata/Standing.ts"
 import { wantedReplicasCommand } from "../metadata/WantedReplicas.ts"
 import { countsOn, type Tracked } from "./PartitionTable.ts"
@@ -123,7 +124,7 @@ export class Evacuation {
 
   #successors(wanted: ReadonlyArray<number>, start: number): ReadonlyArray<number> {
     const staying = [...this.#work.image.brokers.values()].filter(({ nodeId }) => !this.#leaving.has(nodeId))
-    const live = staying.filter(({ fenced }) => !fenced)
+    const live = staying.filter(storesRecords)
     let target = wanted.filter((node) => !this.#leaving.has(node))
     for (const node of wanted) {
       if (!this.#leaving.has(node)) continue

@@ -3,16 +3,19 @@
  * safety of a commit.
  *
  * The last report is kept while its epoch and config version are current (rule 30). A fenced node is removed from it: the node
- * may miss records while it is away, so only a new report from the leader brings it back.
+ * may miss records while it is away, so only a new report from the leader brings it back. The same holds for a follower whose
+ * disk is full or stalled, which leaves the set without waiting for a report.
  */
 import { countedReplicas, mayBeInSync } from "../metadata/Replicas.ts"
+import { isSick } from "../metadata/SickNodes.ts"
 import { failureOf } from "./Failures.ts"
 import type { Tracked } from "./PartitionTable.ts"
 import type { Work } from "./Work.ts"
 
 /** One command at a time for a partition, so that a later report is never overtaken by an earlier one. */
 export const reviewInSync = (work: Work, tracked: Tracked): void => {
-  const isSickFollower = (node: number) => node !== tracked.image.leader && failureOf(work, tracked, node) !== undefined
+  const isSickFollower = (node: number) =>
+    node !== tracked.image.leader && (isSick(work.image.brokers, node) || failureOf(work, tracked, node) !== undefined)
   if (tracked.image.isr.some(isSickFollower)) tracked.inSync ??= tracked.image.isr
   if (tracked.inSync === undefined) return
   // As `replay` would: a set that it cut down would be proposed for ever.

@@ -1,5 +1,6 @@
 /**
- * Which nodes are alive: one session a node, renewed by heartbeats, and a fence when it ends.
+ * Which nodes are alive: one session a node, renewed by heartbeats, and a fence when it ends. It also records in the metadata
+ * which of them report a full or stalled disk (`metadata/SickNodes`).
  *
  * | rule | here |
  * |---|---|
@@ -9,6 +10,9 @@
  * It elects nobody: a committed fence or registration makes the partitions of that node dirty, and the elections see it.
  */
 import type { BrokerImage } from "../metadata/MetadataImage.ts"
+import { replicasOn } from "../metadata/ReplayPartitions.ts"
+import { type DiskProblem, diskProblemOf, noteDiskProblem } from "../metadata/SickNodes.ts"
+import { isLeaving } from "../metadata/Standing.ts"
 import type { HeartbeatAnswer, NodeHeartbeat } from "./Messages.ts"
 import type { Work } from "./Work.ts"
 
@@ -20,7 +24,7 @@ interface Session {
   stopping: boolean
   /** An operator wants it to lead nothing. */
   drained: boolean
-  /** A fence or its removal is under way. */
+  /** A fence, its removal or a note on the disk is under way. */
   commanded: boolean
 }
 
@@ -85,6 +89,8 @@ export class Liveness {
     session.stopping = heartbeat.wantsToStop
     if (stoppingBefore !== session.stopping) this.#drainChanged(heartbeat.nodeId)
     const current = heartbeat.appliedOffset >= broker.registeredAt
+    if (!session.stopping && current && heartbeat.disk !== diskProblemOf(broker))
+      this.#noteDisk(session, heartbeat.disk)
     if (broker.fenced && !session.stopping && current) this.#fence(session, false)
     return undefined
   }
@@ -164,6 +170,15 @@ export class Liveness {
     session.commanded = true
     const { nodeId, incarnation } = session.broker
     this.#work.proposeForNode(nodeId, { _tag: "FenceNode", nodeId, incarnation, fenced })
+  }
+
+  #noteDisk(session: Session, problem: DiskProblem | undefined): void {
+    const { image } = this.#work
+    const { nodeId } = session.broker
+    // The note is a registration: it would bring back a node that is being unregistered.
+    if (session.commanded || (isLeaving(image, nodeId) && replicasOn(image, nodeId) === 0)) return
+    session.commanded = true
+    this.#work.proposeForNode(nodeId, noteDiskProblem(session.broker, problem))
   }
 
   #drainChanged(nodeId: number): void {

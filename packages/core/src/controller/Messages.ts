@@ -3,6 +3,7 @@
  * by topic name (rule 30).
  */
 import type { Command } from "../metadata/Command.ts"
+import type { DiskProblem } from "../metadata/SickNodes.ts"
 import type { Point } from "../replication/Point.ts"
 
 /**
@@ -47,6 +48,8 @@ export interface NodeHeartbeat {
   /** By the node's own clock; comes back with the answer. */
   readonly askedMs?: number
   readonly wantsToStop: boolean
+  /** Absent while the node's disk is healthy. */
+  readonly disk?: DiskProblem
   /** What changed since the last acknowledged heartbeat; everything after a change of the controller or of the node. */
   readonly partitions: ReadonlyArray<PartitionReport>
 }

@@ -7,6 +7,7 @@
 import type { TopicImage } from "../metadata/MetadataImage.ts"
 import { placeReplacement } from "../metadata/Placement.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
+import { storesRecords } from "../metadata/SickNodes.ts"
 import type { Tracked } from "./PartitionTable.ts"
 import type { Work } from "./Work.ts"
 
@@ -51,7 +52,7 @@ export class Widening {
     if (wanted <= image.replicas.length || image.target.length > 0) return
     if (tracked.changing || tracked.intent !== undefined) return
     const brokers = [...this.#work.image.brokers.values()].filter(({ nodeId }) => !this.#isLeaving(nodeId))
-    const live = brokers.filter(({ fenced }) => !fenced)
+    const live = brokers.filter(storesRecords)
     const target = countedReplicas(image).map(({ node }) => node)
     const before = target.length
     while (target.length < wanted && live.length > 0) {

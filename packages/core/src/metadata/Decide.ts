@@ -13,6 +13,7 @@ import type { CreatePartitions, CreateTopic, NewPartition, PartitionOp, Partitio
 import { withCoordinatorSettings } from "./CoordinatorTopics.ts"
 import type { BrokerImage, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { place } from "./Placement.ts"
+import { storesRecords } from "./SickNodes.ts"
 import { isLeaving } from "./Standing.ts"
 
 export interface Refusal {
@@ -185,7 +186,9 @@ const placeNew = (
       `The target replication factor of ${factor} cannot be reached because only ${brokers.length} broker(s) are registered.`
     )
   }
-  return Result.succeed(place(brokers, count, factor, start))
+  // Sick nodes are placed like fenced ones, unless no other node is there to lead.
+  const preferred = brokers.map((broker) => ({ ...broker, fenced: !storesRecords(broker) }))
+  return Result.succeed(place(brokers.some(storesRecords) ? preferred : brokers, count, factor, start))
 }
 
 const assignedPartitions = (request: TopicRequest, image: MetadataImage): Decision<ReadonlyArray<NewPartition>> => {

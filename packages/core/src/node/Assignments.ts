@@ -2,6 +2,7 @@
 import type { MetadataImage, PartitionImage } from "../metadata/MetadataImage.ts"
 import { NO_NODE, pendingOf } from "../metadata/Move.ts"
 import { countedReplicas, learners } from "../metadata/Replicas.ts"
+import { storesRecords } from "../metadata/SickNodes.ts"
 import type { Assignment } from "../replication/Assignment.ts"
 
 /** `min.insync.replicas` cannot ask for more replicas than the partition has, or is on its way to: one that was lost counts. */
@@ -40,5 +41,6 @@ export const isPlacedAlike = (a: PartitionImage, b: PartitionImage): boolean =>
   a.directories === b.directories &&
   a.adding === b.adding
 
+/** Nodes that are in sync with no leader: fenced or sick. */
 export const fencedIn = ({ brokers }: MetadataImage): ReadonlySet<number> =>
-  new Set([...brokers.values()].filter(({ fenced }) => fenced).map(({ nodeId }) => nodeId))
+  new Set([...brokers.values()].filter((broker) => !storesRecords(broker)).map(({ nodeId }) => nodeId))

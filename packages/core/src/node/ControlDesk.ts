@@ -19,6 +19,7 @@ import type { Command, RegisterNode } from "../metadata/Command.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage } from "../metadata/MetadataImage.ts"
 import { replicasOn } from "../metadata/ReplayPartitions.ts"
+import type { DiskProblem } from "../metadata/SickNodes.ts"
 import { standingOf } from "../metadata/Standing.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { ControllerMessage, OperatorOrder } from "../peer/PeerMessage.ts"
@@ -27,6 +28,7 @@ import { ControllerContact } from "./ControllerContact.ts"
 import type { PromiseReply } from "./Hosting.ts"
 import type { NodeHost } from "./NodeHost.ts"
 import { type OrderAnswered, type OrderPorts, Orders } from "./Orders.ts"
+import { OwnDisk } from "./OwnDisk.ts"
 import { TopicWatch } from "./TopicWatch.ts"
 
 export type { LogOrder } from "./Orders.ts"
@@ -88,6 +90,7 @@ export class ControlDesk {
   /** Who got the last heartbeat: another one gets the next at once. */
   #beatsTo = -1
   readonly #contact: ControllerContact
+  readonly #disk: OwnDisk
   /** The controller, and its term, that has been told everything or is being told. */
   #toldTo = ""
   /** It listens: news need not wait for the next heartbeat. */
@@ -110,6 +113,7 @@ export class ControlDesk {
     this.#ports = ports
     this.controller = new Controller(controller, random)
     this.#contact = new ControllerContact(options.sessionMs, options.disconnectedMs, host.nowMs())
+    this.#disk = new OwnDisk(host.node, options.sessionMs / 2, ports.image)
     this.#nextHeartbeatMs = host.nowMs()
     this.#orders = new Orders(host, this.controller, options.firstId, ports)
     this.#topics = new TopicWatch(host, options.firstId, { image: ports.image, leads: ports.replicas.leads })
@@ -117,7 +121,18 @@ export class ControlDesk {
 
   /** Rule 25: out of reach of the controller for a session, a node takes no produce. */
   get lostController(): boolean {
-    return this.#contact.isLost(this.#host.nowMs(), this.#ports.image().offset)
+    return this.#contact.isLost(this.#host.nowMs(), this.#ports.image().offset) || this.cannotFollow
+  }
+
+  /** A full or stalled disk keeps this node's metadata out of date. */
+  get cannotFollow(): boolean {
+    return this.#disk.problem !== undefined && this.#disk.isBehind(this.#host.nowMs())
+  }
+
+  /** This node's disk has become full, stalled or healthy. */
+  diskChanged(problem: DiskProblem | undefined): void {
+    this.#disk.problem = problem
+    this.#beat()
   }
 
   /** Some of its partitions may be led by others by now: what it knows of their producers proves nothing. */
@@ -208,7 +223,14 @@ export class ControlDesk {
         const { incarnation } = message.heartbeat
         const askedMs = this.#askedMs(from, message.heartbeat.askedMs ?? 0)
         const metadataOffset = this.#ports.image().offset
-        return this.#tell(from, { _tag: "HeartbeatAnswer", answer, incarnation, askedMs, metadataOffset })
+        return this.#tell(from, {
+          _tag: "HeartbeatAnswer",
+          answer,
+          incarnation,
+          askedMs,
+          metadataOffset,
+          knowsDisks: true
+        })
       }
       case "HeartbeatAnswer":
         return this.#answered(message)
@@ -239,13 +261,15 @@ export class ControlDesk {
     return from === this.#host.node ? Math.min(askedMs, this.#ports.confirmedMs()) : askedMs
   }
 
-  #answered({ answer, incarnation, askedMs, metadataOffset = 0 }: AnswerToHeartbeat): void {
+  #answered({ answer, incarnation, askedMs, metadataOffset = 0, knowsDisks = false }: AnswerToHeartbeat): void {
     const nowMs = this.#host.nowMs()
     if (incarnation !== this.#host.incarnation) return
     if (answer._tag === "Accepted") {
       // Others lead in place of a node that is fenced.
       if (!answer.fenced) this.#contact.answered(nowMs, askedMs ?? nowMs, metadataOffset)
-      this.mayStop = answer.mayStop
+      this.#disk.answered(nowMs, metadataOffset, knowsDisks)
+      if (this.cannotFollow) for (const one of this.#disk.movable) this.#resign(one, one.epoch + 1)
+      this.mayStop = answer.mayStop && this.wantsToStop
       this.#isHeard = true
       return
     }
@@ -263,8 +287,15 @@ export class ControlDesk {
   #asked(from: number, request: PromiseRequest): void {
     if (request.metadataOffset <= this.#ports.image().offset) return this.#promise(from, request)
     this.#host.cover("promise waits for metadata")
+    if (this.#disk.problem !== undefined) for (const one of request.partitions) this.#resign(one, one.epoch)
     const expiresMs = this.#host.nowMs() + this.#options.promiseWaitMs
     if (this.#waiting.length < WAITING_MAX) this.#waiting.push({ from, request, expiresMs })
+  }
+
+  /** A promise ends a leadership at once, before it is durable. It is safe at any time because no election counts it. */
+  #resign({ topicId, partition }: Pick<PartitionReport, "topicId" | "partition">, epoch: number): void {
+    const { replicas } = this.#ports
+    if (replicas.leads(topicId, partition)) replicas.promise(topicId, partition, epoch, () => {})
   }
 
   #promise(from: number, { partitions }: PromiseRequest): void {
@@ -299,7 +330,8 @@ export class ControlDesk {
     if (controller === undefined) return false
     this.#beatsTo = controller.node
     if (!this.registered) return this.#register()
-    const partitions = this.#reportsFor(controller.node)
+    const partitions = [...this.#reportsFor(controller.node), ...this.#disk.reports()]
+    const { problem: disk, asksForFence } = this.#disk
     this.#tell(controller.node, {
       _tag: "Heartbeat",
       heartbeat: {
@@ -308,7 +340,8 @@ export class ControlDesk {
         incarnation,
         appliedOffset: this.#ports.image().offset,
         askedMs: nowMs(),
-        wantsToStop: this.wantsToStop,
+        wantsToStop: this.wantsToStop || asksForFence,
+        ...(disk === undefined ? {} : { disk }),
         partitions
       }
     })

@@ -63,6 +63,8 @@ export type ControllerMessage =
       readonly askedMs?: number
       /** End offset of the metadata that the controller has applied. Like `askedMs` not said by the first release. */
       readonly metadataOffset?: number
+      /** The controller acts on `NodeHeartbeat.disk`. Older releases do not. */
+      readonly knowsDisks?: boolean
     }
   | { readonly _tag: "Promise"; readonly request: PromiseRequest }
   | { readonly _tag: "Promised"; readonly answers: ReadonlyArray<PromiseAnswer> }

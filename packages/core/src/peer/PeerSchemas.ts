@@ -4,12 +4,14 @@
  * The types of the machines stay the authority: each schema is held against its type by the compiler. Commands of the metadata
  * travel in the encoding of the log (`CommandCodec`), so that there is one form of them, versioned there.
  */
+
 import * as Schema from "effect/Schema"
 import * as SchemaTransformation from "effect/SchemaTransformation"
 import type { HeartbeatAnswer, PartitionReport, PromiseAnswer } from "../controller/Messages.ts"
 import type { Command } from "../metadata/Command.ts"
 import { decodeCommand, encodeCommand } from "../metadata/CommandCodec.ts"
 import type { CommandResult } from "../metadata/MetadataImage.ts"
+import { DISK_PROBLEMS } from "../metadata/SickNodes.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { Entry } from "../raft/Entry.ts"
 import type { Message } from "../raft/Message.ts"
@@ -84,6 +86,7 @@ const Heartbeat = Struct({
   appliedOffset: Int,
   askedMs: Schema.optionalKey(Schema.Finite),
   wantsToStop: Flag,
+  disk: Schema.optionalKey(Schema.Literals(DISK_PROBLEMS)),
   partitions: List(ReportOfPartition)
 })
 
@@ -173,7 +176,8 @@ export const ControlMessageSchema = Union([
     answer: AnswerToHeartbeat,
     incarnation: Int,
     askedMs: Schema.optionalKey(Schema.Finite),
-    metadataOffset: Schema.optionalKey(Int)
+    metadataOffset: Schema.optionalKey(Int),
+    knowsDisks: Schema.optionalKey(Flag)
   }),
   Struct({ _tag: Schema.tag("Promise"), request: PromiseQuestion }),
   Struct({ _tag: Schema.tag("Promised"), answers: List(AnswerToPromise) }),

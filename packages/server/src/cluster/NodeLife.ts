@@ -32,8 +32,10 @@ import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { Peers } from "../peer/Peers.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Replication } from "../replication/Replication.ts"
+import type { Wal } from "../storage/wal/Wal.ts"
 import { ClusterHost } from "./ClusterHost.ts"
 import { changeLog, makeParticipants } from "./Participants.ts"
+import { followOwnDisk } from "./SickNode.ts"
 
 export class NodeLife extends Context.Service<
   NodeLife,
@@ -55,7 +57,16 @@ export class NodeLife extends Context.Service<
   static readonly layer: Layer.Layer<
     NodeLife,
     never,
-    AdminPort | ClusterHost | MetadataLog | MetadataStore | Partitions | Peers | PeerSwitch | NodeConfig | KafkaPort
+    | AdminPort
+    | ClusterHost
+    | MetadataLog
+    | MetadataStore
+    | Partitions
+    | Peers
+    | PeerSwitch
+    | NodeConfig
+    | KafkaPort
+    | Wal
   > = Layer.effect(
     NodeLife,
     Effect.suspend(() => make())
@@ -77,6 +88,11 @@ const NO_CONTROLLER: Problem = {
   kind: "no-controller",
   message:
     "No controller has confirmed this node within broker.session.timeout.ms, so it rejects writes. Check that a majority of the nodes is running and that this node can reach them."
+}
+const STALE_METADATA: Problem = {
+  kind: "no-controller",
+  message:
+    "This node cannot follow the controller until its disk takes writes again, so it sends clients to other nodes."
 }
 
 interface LifeParts {
@@ -203,7 +219,8 @@ class Life {
     if (!desk.lostController) {
       this.#contactDueMs = 0
       health.clear(NO_CONTROLLER)
-    } else if (!desk.wantsToStop && host.nowMs() >= this.#contactDueMs) health.report(NO_CONTROLLER)
+    } else if (desk.cannotFollow) health.report(STALE_METADATA)
+    else if (!desk.wantsToStop && host.nowMs() >= this.#contactDueMs) health.report(NO_CONTROLLER)
   }
 
   /** Each input pumps a slice, and each slice brings inputs: without a bound a large fail-over would be one turn of the loop. */
@@ -314,6 +331,10 @@ const make = Effect.fnUntraced(function* () {
   const life = new Life(parts, broker, random, registration)
   const stop = life.listen(incoming)
   yield* Effect.addFinalizer(() => Effect.sync(stop))
+  yield* followOwnDisk(shared.log, (problem) => {
+    life.desk.diskChanged(problem)
+    life.pass()
+  })
   return NodeLife.of({
     registered: Deferred.await(life.registered),
     refused: Deferred.await(life.refused),

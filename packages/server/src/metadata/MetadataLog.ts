@@ -28,6 +28,7 @@ import { reasonOf } from "../io/Thrown.ts"
 import { monotonicMicros } from "../io/Turn.ts"
 import { isShortage } from "../storage/settling/SettlerSync.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"
+import { Abstention } from "./Abstention.ts"
 import {
   type LogNetwork,
   type LogSink,
@@ -148,7 +149,11 @@ const makeShared = Effect.fnUntraced(function* (options: {
   const saves = yield* Queue.unbounded<Save>()
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const report = (sentence: string) => void runFork(Effect.logError(sentence))
-  const outlet = new Outlet(stalls, log.snapshot, { network, saves, report })
+  const abstention = new Abstention(wal.problem, nowMillis)
+  const send: LogNetwork["send"] = (message) => {
+    if (abstention.maySend(message)) network.send(message)
+  }
+  const outlet = new Outlet(stalls, log.snapshot, { network: { send }, saves, report })
   const source = { read: (index: number, at: number, maxBytes: number) => outlet.readSnapshot(index, at, maxBytes) }
   const raftOptions = { ...defaultRaftOptions(self), ...PATIENCE, ...network.options }
   const raft = new Raft(raftOptions, log.recovered, source, new Prng(seed), nowMillis())
@@ -160,7 +165,8 @@ const makeShared = Effect.fnUntraced(function* (options: {
   if (isAlone && !others) yield* lead(shell, wal)
   else shell.start()
   yield* supervise(LOG_FIBER, writeWhenThereIsRoom(shell, wal, stalls))
-  const service = serviceOf(shell, outlet, wal, files, log.snapshot, sharedOf(shell, log.recovered.entries, nowMillis))
+  const shared = sharedOf(shell, log.recovered.entries, abstention, nowMillis)
+  const service = serviceOf(shell, outlet, wal, files, log.snapshot, shared)
   yield* supervise(
     {
       name: "metadata snapshots of the leader",

@@ -2,6 +2,7 @@
 import { type Configuration, type Entry, EntryKind, type Member, sameMember } from "@chronik-effect/core/raft/Entry.ts"
 import type { Message } from "@chronik-effect/core/raft/Message.ts"
 import type { MembershipChange, Raft } from "@chronik-effect/core/raft/Raft.ts"
+import type { Abstention } from "./Abstention.ts"
 import type { RaftShell } from "./RaftShell.ts"
 
 /** Offsets are exclusive ends. */
@@ -48,7 +49,12 @@ export interface SharedLog {
   readonly snapshotWanted: () => boolean
 }
 
-export const sharedOf = (shell: RaftShell, recovered: ReadonlyArray<Entry>, nowMillis: () => number): SharedLog => {
+export const sharedOf = (
+  shell: RaftShell,
+  recovered: ReadonlyArray<Entry>,
+  abstention: Abstention,
+  nowMillis: () => number
+): SharedLog => {
   const { raft } = shell
   let found = recovered
   return {
@@ -60,7 +66,9 @@ export const sharedOf = (shell: RaftShell, recovered: ReadonlyArray<Entry>, nowM
     disconnected: (node) => void shell.ask((machine, nowMs) => machine.disconnected(nowMs, node)),
     configuration: () => raft.configuration,
     isSettledBelow: (endOffset) => raft.leaderReady && raft.commitIndex < endOffset,
-    step: (message) => shell.step(message),
+    step: (message) => {
+      if (abstention.mayReceive(message)) shell.step(message)
+    },
     campaign: () => void shell.ask((machine, nowMs) => machine.campaign(nowMs)),
     readIndex: (ticket) => void shell.ask((machine, nowMs) => machine.readIndex(nowMs, ticket)),
     answerEarly: (answer) => shell.answerEarly(answer),

@@ -5,7 +5,8 @@
  * wait that only tell of what is committed elsewhere: nobody waits for a replica that catches up, and it must not fill the log
  * before the records that clients write here.
  *
- * Bounded: what is beyond `HELD_BYTES_MAX` is dropped as on a broken connection, and its leader sends it again.
+ * Bounded: what is beyond `HELD_BYTES_MAX` is dropped as on a broken connection, and its leader sends it again. So are records while
+ * the disk is full or stalled. Frames without records are still taken, because they tell what may be deleted.
  */
 import { ownedFrame } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { Frame } from "@chronik-effect/core/replication/Frame.ts"
@@ -41,6 +42,7 @@ export class FrameQueue {
   }
 
   receive(frame: PeerFrame): void {
+    if (this.#isDropped(frame)) return
     if (this.#held.size === 0 && this.#mayGo(frame)) return this.take(frame)
     const key = keyOf(frame)
     const before = this.#held.get(key)
@@ -51,6 +53,10 @@ export class FrameQueue {
     if (before !== undefined) return void before.push(ownedFrame(frame))
     this.#held.set(key, [ownedFrame(frame)])
     if (this.#held.size === 1) Queue.offerUnsafe(this.#stalls, undefined)
+  }
+
+  #isDropped({ previous, end }: PeerFrame): boolean {
+    return this.#wal.problem() !== undefined && end.offset > previous.offset
   }
 
   #mayGo(frame: PeerFrame): boolean {
@@ -64,11 +70,12 @@ export class FrameQueue {
     for (let went = true; went; ) {
       went = false
       for (const [key, frames] of this.#held) {
-        if (!this.#mayGo(frames[0]!)) continue
+        const isDropped = this.#isDropped(frames[0]!)
+        if (!isDropped && !this.#mayGo(frames[0]!)) continue
         const frame = frames.shift()!
         if (frames.length === 0) this.#held.delete(key)
         this.#heldBytes -= bytesOf(frame)
-        this.take(frame)
+        if (!isDropped) this.take(frame)
         went = true
       }
     }

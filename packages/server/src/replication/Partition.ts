@@ -569,7 +569,7 @@ export class Partition {
   /** It may perhaps be taken in a moment: see `Pause`. */
   #mustWait({ replica, isCutOff, pause }: Charge, { acks, isOwn }: Append): boolean {
     const reason = replica.refusal(acks === -1)
-    const isPaused = reason === "parked" || (reason === undefined && isCutOff())
+    const isPaused = reason === "parked" || (reason === undefined && isCutOff() && this.#wal.problem() === undefined)
     this.#isPaused = isPaused && !isOwn && pause.mayWait()
     if (!isPaused) pause.end()
     return this.#isPaused
@@ -578,8 +578,10 @@ export class Partition {
   #refusalOfMachine(charge: Charge, { bytes, start, acks }: Append): ErrorCode {
     const reason = charge.replica.refusal(acks === -1)
     if (reason === "not-leader") return ErrorCode.NOT_LEADER_OR_FOLLOWER
-    if (reason === undefined && !charge.isCutOff()) return ErrorCode.NONE
+    const isSick = this.#wal.problem() !== undefined
+    if (reason === undefined && !charge.isCutOff() && !isSick) return ErrorCode.NONE
     this.putOff(bytes, start)
+    if (isSick) return ErrorCode.KAFKA_STORAGE_ERROR
     return reason === undefined ? ErrorCode.NOT_LEADER_OR_FOLLOWER : REFUSALS[reason]
   }
 

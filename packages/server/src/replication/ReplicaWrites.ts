@@ -28,7 +28,7 @@ export class ReplicaWrites {
     return this.#waiting.length > 0
   }
 
-  /** Completes when nothing waits here. */
+  /** Completes when nothing waits here, or when the disk turns out to be full or stalled. */
   readonly written: Effect.Effect<void> = Effect.suspend(() => {
     if (!this.isWaiting) return Effect.void
     this.#written ??= Deferred.makeUnsafe<void>()
@@ -50,7 +50,7 @@ export class ReplicaWrites {
     }
     if (done > 0) this.onRoom()
     const written = this.#written
-    if (this.isWaiting || written === undefined) return
+    if (written === undefined || (this.isWaiting && this.#wal.problem() === undefined)) return
     this.#written = undefined
     Deferred.doneUnsafe(written, Exit.void)
   }
@@ -68,6 +68,7 @@ export class ReplicaWrites {
         Effect.forever(
           Effect.gen({ self: this }, function* (this: ReplicaWrites) {
             if (!this.isWaiting) yield* Queue.take(this.#stalls)
+            this.#wal.insist()
             yield* this.#wal.room
             this.#resume()
           })

@@ -46,7 +46,11 @@ const withQueue = (
       Effect.gen(function* () {
         const log = { pressed: false, waiting: false }
         let progress = Deferred.makeUnsafe<void>()
-        const wal = { isPressed: () => log.pressed, progress: Effect.suspend(() => Deferred.await(progress)) }
+        const wal = {
+          isPressed: () => log.pressed,
+          problem: () => undefined,
+          progress: Effect.suspend(() => Deferred.await(progress))
+        }
         const writes = {
           get isWaiting() {
             return log.waiting

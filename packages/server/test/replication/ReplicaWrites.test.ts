@@ -11,7 +11,7 @@ it("a write that would fit waits behind the one that does not", () =>
         const room = Deferred.makeUnsafe<void>()
         const rested = Deferred.makeUnsafe<void>()
         const writes = new ReplicaWrites(
-          { room: Deferred.await(room) } as unknown as Wal["Service"],
+          { room: Deferred.await(room), problem: () => undefined, insist: () => {} } as unknown as Wal["Service"],
           yield* Queue.unbounded<void>()
         )
         writes.onRoom = () => Deferred.doneUnsafe(rested, Effect.void)

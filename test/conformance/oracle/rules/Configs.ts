@@ -75,6 +75,7 @@ const OF_THE_NODE: ReadonlySet<string> = new Set([
 const ADDED: ReadonlyArray<string> = [
   "allow.everyone.if.no.acl.found",
   "super.users",
+  "disk.stall.timeout.ms",
   "audit.log.enable",
   "log.scrub.bytes.per.second",
   "log.scrub.interval.ms",

@@ -7,7 +7,8 @@
  * of the disk, which are for small files: checkpoints, snapshots, names. A directory that has never held as much as a
  * segment of the log has no reserve yet.
  *
- * It deliberately frees nothing for records: a full disk refuses them until there is room.
+ * A running node draws on it for metadata and for the other frames by which it frees space. It deliberately frees nothing for new
+ * records: a full disk refuses them until there is room.
  */
 import type { Disk, DiskFile } from "../../io/Disk.ts"
 
@@ -22,13 +23,23 @@ export const leavesRoom = (disk: Disk["Service"], walDirectory: string, bytes: n
   (disk.space(walDirectory)?.usableBytes ?? Number.POSITIVE_INFINITY) >= bytes + START_BYTES
 
 /** Before anything is written at a start. Answers the bytes that it gave free. Throws `DiskError`. */
-export const makeRoomForStart = (disk: Disk["Service"], walDirectory: string): number => {
+export const makeRoomForStart = (disk: Disk["Service"], walDirectory: string): number =>
+  leavesRoom(disk, walDirectory, 0) ? 0 : shrink(disk, walDirectory, START_BYTES, 0)
+
+/** Frees a small part for the log and leaves enough for a start. Returns the bytes freed. Throws `DiskError`. */
+export const drawOnReserve = (disk: Disk["Service"], walDirectory: string, segmentBytes: number): number => {
+  const part = segmentBytes / 16
+  return shrink(disk, walDirectory, Math.min(MIB, part), Math.min(START_BYTES, part))
+}
+
+const shrink = (disk: Disk["Service"], walDirectory: string, bytes: number, keptBytes: number): number => {
   const path = pathOf(disk, walDirectory)
-  if (!disk.exists(path) || leavesRoom(disk, walDirectory, 0)) return 0
+  if (!disk.exists(path)) return 0
   const file = disk.open(path, "write")
   try {
     const size = file.size()
-    const left = Math.max(0, size - START_BYTES)
+    if (size <= keptBytes) return 0
+    const left = Math.max(keptBytes, size - bytes)
     file.truncate(left)
     return size - left
   } finally {

@@ -13,6 +13,7 @@
  * recovery.
  * @see ../../../core/src/wal/Block.ts for the bytes on disk
  */
+import type { DiskProblem } from "@chronik-effect/core/metadata/SickNodes.ts"
 import { Context, Data, type Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
 import type { Lease } from "../../io/Slabs.ts"
@@ -55,6 +56,8 @@ export interface WalOptions {
   readonly segmentsMax?: number
   /** The end of a segment that only frames other than Batch may use while there is no next segment. Default 1 MiB. */
   readonly metadataReserveBytes?: number
+  /** `disk.stall.timeout.ms`. Default 10 s. */
+  readonly stallMs?: number
   /** Blocks that the node's own start writes: the next segments are made ready behind them. Default 1. */
   readonly startBlocks?: number
   /** Asked before each block is reported as durable: why the directory is no longer this process's, or undefined. */
@@ -168,6 +171,13 @@ export class Wal extends Context.Service<
     readonly segmentsLate: number
     /** The disk has no space for a further segment: produce answers KAFKA_STORAGE_ERROR while true. Ends by itself. */
     readonly full: () => boolean
+    /** See `DiskWatch`. A change completes `room` and `progress`. */
+    readonly problem: () => DiskProblem | undefined
+    /**
+     * The batch that was just rejected cannot be given up, and frames that free space wait behind it. On a full disk it gets room
+     * from the reserve, as frames other than records do.
+     */
+    readonly insist: () => void
     /** Completes when a refused `reserve` is worth another try (at once if it is now). A wake-up, not a promise. */
     readonly room: Effect.Effect<void, WalFailed>
     /**

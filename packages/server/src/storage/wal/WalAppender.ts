@@ -113,7 +113,7 @@ export class WalAppender {
 
   /** A reservation failed for want of disk space, and there still is none. */
   get full(): boolean {
-    return this.#full && this.#segments.noSpace
+    return this.#full && this.#segments.cannotGrow
   }
 
   /** See `Wal.isPressed`. */
@@ -138,7 +138,7 @@ export class WalAppender {
 
   mayPlace(bytes: number, length: number): boolean {
     const placedBytes = this.#placedBytes + bytes
-    if (this.#placedBytes > 0 && placedBytes > this.#limits.pendingBytesMax) return this.#refuse(false)
+    if (this.#placedBytes > 0 && placedBytes > this.#limits.pendingBytesMax) return this.#refuse()
     if (this.#end + FRAME_HEADER_BYTES + length <= this.#batchLimit) return true
     return length <= this.frameBytesMax && this.#openBlock(FrameKind.Placed, length, true)
   }
@@ -183,22 +183,22 @@ export class WalAppender {
     let start = alignUp(this.#end)
     const chunkEnd = this.#chunkBase + this.#ring.chunkBytes
     if (start + size > chunkEnd) start = chunkEnd
-    if (this.#stopped) return this.#refuse(false)
+    if (this.#stopped) return this.#refuse()
     const pending = this.#end > this.durableAddress
-    if (pending && start + size - this.durableAddress > this.#limits.pendingBytesMax) return this.#refuse(false)
+    if (pending && start + size - this.durableAddress > this.#limits.pendingBytesMax) return this.#refuse()
     const isProducers = kind === FrameKind.Batch && !isCarried
-    if (isProducers && start + size + STOP_MARK_BYTES > this.#segments.producerEnd) return this.#refuse(false)
+    if (isProducers && start + size + STOP_MARK_BYTES > this.#segments.producerEnd) return this.#refuse()
     const { head, spare } = this.#segments
     const isEnding = this.#isEnding && !pending && spare !== undefined && size <= spare.filled
     if (isEnding || start + size > head.startAddress + this.#limits.segmentBytes - this.#tail(kind)) {
-      if (spare === undefined || size > spare.filled) return this.#refuse(true)
+      if (spare === undefined || size > spare.filled) return this.#refuseForSegment(kind)
       this.#seal()
       this.#segments.advance(this.#end)
       this.#isEnding = false
       start = spare.startAddress
       // The gap is no pending data.
       if (!pending) this.durableAddress = start
-    } else if (start + size > head.startAddress + head.filled) return this.#refuse(true)
+    } else if (start + size > head.startAddress + head.filled - this.#kept(kind)) return this.#refuseForSegment(kind)
     this.#seal()
     this.#begin(start)
     this.#setLimits(start, size)
@@ -220,11 +220,25 @@ export class WalAppender {
     return reserved ? Math.max(STOP_MARK_BYTES, this.#limits.metadataReserveBytes) : STOP_MARK_BYTES
   }
 
-  #refuse(forSegment: boolean): false {
+  /** The same at the end of the allocated part of the head, on a full disk: the node must still be able to learn of a deletion. */
+  #kept(kind: number): number {
+    const { noSpace, isOutOfSpace, spare } = this.#segments
+    const isKept = isOfRecords(kind) && (noSpace || isOutOfSpace) && spare === undefined
+    return isKept ? this.#limits.metadataReserveBytes : 0
+  }
+
+  #refuse(): false {
     this.#refused = true
-    if (forSegment) this.#segments.demand()
-    if (forSegment && this.#segments.noSpace) this.#full = true
     return false
+  }
+
+  #refuseForSegment(kind: number): false {
+    this.#segments.demand(!isOfRecords(kind))
+    if (this.#segments.cannotGrow) {
+      this.#full = true
+      this.#segments.ranOutAt(this.#end)
+    }
+    return this.#refuse()
   }
 
   #begin(start: number): void {
@@ -260,7 +274,8 @@ export class WalAppender {
     )
     const segmentEnd = head.startAddress + this.#limits.segmentBytes
     this.#limit = Math.min(base, segmentEnd - this.#tail(FrameKind.Metadata))
-    this.#batchLimit = Math.min(base, segmentEnd - this.#tail(FrameKind.Batch))
+    const filledEnd = head.startAddress + head.filled - this.#kept(FrameKind.Batch)
+    this.#batchLimit = Math.min(base, filledEnd, segmentEnd - this.#tail(FrameKind.Batch))
     this.#producerLimit = Math.min(this.#batchLimit, Math.max(start + size, this.#segments.producerEnd))
   }
 
@@ -303,7 +318,7 @@ export class WalAppender {
   /** Something changed for the better: refusals are worth another try. */
   progressed(): void {
     this.#refused = false
-    if (!this.#segments.noSpace) this.#full = false
+    if (!this.#segments.cannotGrow) this.#full = false
   }
 
   stop(): void {

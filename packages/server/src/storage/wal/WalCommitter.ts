@@ -58,6 +58,8 @@ export class WalCommitter {
   frames = 0
   bytes = 0
   lastSyncMicros = 0
+  /** A block is on its way to the disk. */
+  onBusy: () => void = () => {}
 
   readonly #disk: Disk["Service"]
   readonly #crc32: Crc32
@@ -163,6 +165,7 @@ export class WalCommitter {
     }
     flight.writtenAtMicros = this.#disk.nowMicros()
     this.#flights.push(flight)
+    this.onBusy()
     if (this.#options.syncs) {
       flight.error = undefined
       flight.syncs = 1 + block.also.length

@@ -1,7 +1,7 @@
 /**
  * Wires the parts of the write-ahead log into the service `Wal`: recovery, ring, appender, segments, committer.
  *
- * At the end of its scope everything reserved is flushed and the clean stop is marked, then the two fibers end and the
+ * At the end of its scope everything reserved is flushed and the clean stop is marked, then the fibers end and the
  * files are closed, in this order.
  */
 import { assertGeometry, FrameKind, type Geometry, segmentBytesOf } from "@chronik-effect/core/wal/Block.ts"
@@ -9,7 +9,9 @@ import { Cause, Effect, Layer, Random, type Scope } from "effect"
 import { supervise } from "../../actor/Supervisor.ts"
 import { Disk, DiskError } from "../../io/Disk.ts"
 import { type MeasureSet, Measures } from "../../observe/Measures.ts"
+import { NodeHealth, type ProblemList } from "../../observe/NodeHealth.ts"
 import { CommitRing } from "./CommitRing.ts"
+import { DiskWatch } from "./DiskWatch.ts"
 import { Wal, WalCorrupt, WalEvents, type WalOptions } from "./Wal.ts"
 import { WalAppender } from "./WalAppender.ts"
 import { WalCommitter } from "./WalCommitter.ts"
@@ -51,10 +53,33 @@ export const make: (
         throw error
       }
     })
-    yield* start(parts)
-    return serviceOf(parts)
+    const watch = watchDisk(parts, options, disk, yield* NodeHealth)
+    yield* start(parts, watch)
+    return serviceOf(parts, watch)
   }
 )
+
+function watchDisk(
+  { segments, committer }: Parts,
+  options: WalOptions,
+  disk: Disk["Service"],
+  health: ProblemList
+): DiskWatch {
+  const watch = new DiskWatch(
+    {
+      directory: options.directory,
+      stallMs: options.stallMs ?? 10_000,
+      nowMs: () => disk.nowMicros() / 1000,
+      waitingMs: () => Math.max(committer.waitingMicros, segments.waitingMicros) / 1000,
+      isOutOfSpace: () => segments.isOutOfSpace,
+      changed: () => segments.onProgress()
+    },
+    health
+  )
+  committer.onBusy = watch.wake
+  segments.onBusy = watch.wake
+  return watch
+}
 
 const random32 = Random.nextIntBetween(0, TWO_32 - 1)
 
@@ -101,7 +126,7 @@ function assemble(
 }
 
 /** Finalizers run in reverse: flush and mark, end the fibers, close the files. */
-const start = Effect.fnUntraced(function* ({ segments, committer }: Parts) {
+const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch: DiskWatch) {
   yield* Effect.addFinalizer(() =>
     Effect.andThen(
       committer.landed,
@@ -117,6 +142,10 @@ const start = Effect.fnUntraced(function* ({ segments, committer }: Parts) {
     { name: "wal committer", part: "log", waits: { time: "blocks to write, or the disk" }, restart: "never", onDown },
     committer.run
   )
+  yield* supervise(
+    { name: "disk watch", part: "log", waits: { time: "disk activity, or its next check" }, restart: "always" },
+    watch.run
+  )
   yield* Effect.addFinalizer(() =>
     committer.flushed.pipe(
       Effect.andThen(Effect.sync(() => committer.markCleanStop())),
@@ -130,7 +159,7 @@ const reasonOf = (cause: Cause.Cause<unknown>): string => {
   return error instanceof Error ? error.message : String(error)
 }
 
-function serviceOf({ geometry, log, ring, segments, appender, committer }: Parts): Wal["Service"] {
+function serviceOf({ geometry, log, ring, segments, appender, committer }: Parts, watch: DiskWatch): Wal["Service"] {
   const segmentBytes = segmentBytesOf(geometry)
   return Wal.of({
     reserve: (kind, stream, length, endOffset) => appender.reserve(kind, stream, length, endOffset),
@@ -143,6 +172,10 @@ function serviceOf({ geometry, log, ring, segments, appender, committer }: Parts
     segmentBytes,
     segmentsLate: segments.lateMax,
     full: () => appender.full,
+    problem: () => watch.problem,
+    insist: () => {
+      if (segments.isOutOfSpace) segments.demand(true)
+    },
     room: committer.room,
     isPressed: () => appender.isPressed,
     progress: committer.progress,

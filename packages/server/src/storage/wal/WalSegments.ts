@@ -19,6 +19,9 @@
  * reads them all, so not more. When all but two wait, producers get as much room as it makes, while it makes it (`producerEnd`): a whole
  * segment at a time would stop them for as long.
  *
+ * Frames other than records are *essential*: they are how a node frees space, and how the metadata that the settler waits for gets
+ * committed. They get a segment beyond `segmentsMax`, and on a full disk they get space from the reserve.
+ *
  * The maintainer begins when the blocks of the node's start are on disk, or with the first frame that finds no room: before
  * that its writes and syncs would only stand in the way of the start.
  *
@@ -28,7 +31,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { attemptDisk, type Disk, DiskError, type DiskFile, diskCallback } from "../../io/Disk.ts"
-import { leavesRoom, openReserve } from "../directory/Reserve.ts"
+import { drawOnReserve, leavesRoom, openReserve } from "../directory/Reserve.ts"
 import { Signal } from "./WalSignal.ts"
 
 export interface WalSegmentFile {
@@ -85,6 +88,8 @@ const FREE_MAX = 3
 const SURPLUS_KEPT_FOR = "1 minute"
 /** Much room: so many times the largest log. */
 const ROOM_LOGS = 16
+/** Of a segment: allocated ahead before a log that ran out of space counts as having room again. */
+const RECOVERED_SHARE = 1 / 4
 const RETRY_AFTER_NO_SPACE = "1 second"
 
 /** Codes that time or an operator can heal; a write that is cut short was cut by a full disk. */
@@ -114,6 +119,14 @@ export class WalSegments {
   #written = 0
   /** The last attempt to make or fill a file met a full disk. */
   noSpace = false
+  /** Where the log ended when a frame was rejected for lack of space; undefined once there is ample room again. */
+  #ranOutAt: number | undefined
+  /** An essential frame waits for room. */
+  #isEssential = false
+  #isReportingFailure = false
+  #turnSinceMicros: number | undefined
+  /** The maintainer begins a disk operation, or the log has run out of space. */
+  onBusy: () => void = () => {}
   /** Something was made, freed, or found impossible: whoever waits for room should look again. */
   onProgress: () => void = () => {}
 
@@ -145,6 +158,26 @@ export class WalSegments {
   /** More segments wait than may: the settler is always at work, and further ones would have to be filled first. */
   get isPressed(): boolean {
     return this.live.length > this.lateMax + 2
+  }
+
+  /** The disk has no space for another file, or the log has all its segments and the settler cannot empty one. */
+  get cannotGrow(): boolean {
+    const isStuck = this.#settledPart === Number.POSITIVE_INFINITY && this.live.length >= this.#limits.segmentsMax
+    return this.noSpace || isStuck
+  }
+
+  get isOutOfSpace(): boolean {
+    return this.#ranOutAt !== undefined
+  }
+
+  ranOutAt(endAddress: number): void {
+    this.#ranOutAt = endAddress
+    this.onBusy()
+  }
+
+  /** For how long the maintainer's current step has been running. */
+  get waitingMicros(): number {
+    return this.#turnSinceMicros === undefined ? 0 : this.#disk.nowMicros() - this.#turnSinceMicros
   }
 
   get #producersMax(): number {
@@ -227,10 +260,12 @@ export class WalSegments {
   }
 
   /** Asked again after each step that was not enough: the maintainer may have gone to sleep in between. */
-  demand(): void {
+  demand(isEssential: boolean): void {
     this.demanded = true
+    this.#isEssential ||= isEssential
     this.#begin()
-    this.#signal.notifyLater()
+    // Waiters that retry on the news of a failure would keep the maintainer spinning.
+    if (!this.#isReportingFailure) this.#signal.notifyLater()
   }
 
   closeAll(): void {
@@ -245,7 +280,11 @@ export class WalSegments {
   readonly #loop = Effect.fnUntraced(function* (this: WalSegments) {
     while (!this.#begun) yield* this.#signal.wait
     while (true) {
+      const mayDraw = this.#mayDraw
+      this.#turnSinceMicros = this.#disk.nowMicros()
+      this.onBusy()
       const outcome = yield* Effect.result(this.#turn())
+      this.#turnSinceMicros = undefined
       if (outcome._tag === "Success") {
         if (outcome.success === "idle") yield* this.#rest()
         continue
@@ -253,7 +292,10 @@ export class WalSegments {
       if (!isShortage(outcome.failure)) return yield* Effect.fail(outcome.failure)
       yield* this.#dropSpare()
       this.noSpace = true
+      this.#isReportingFailure = true
       this.#report()
+      this.#isReportingFailure = false
+      if (this.#mayDraw && !mayDraw) continue
       yield* Effect.timeoutOption(this.#signal.wait, RETRY_AFTER_NO_SPACE)
     }
   })
@@ -271,6 +313,7 @@ export class WalSegments {
 
   /** One small piece of work, or none to do. */
   readonly #turn = Effect.fnUntraced(function* (this: WalSegments): Effect.fn.Return<"worked" | "idle", DiskError> {
+    if (this.#hasRecovered) this.#ranOutAt = undefined
     const wanted = this.#wanted
     if (wanted === "recycle") yield* this.#recycle()
     else if (wanted === "spare") yield* this.#makeSpare()
@@ -291,15 +334,27 @@ export class WalSegments {
     const { segmentBytes, segmentsMax } = this.#limits
     const { head } = this
     const written = Math.max(0, this.#written - head.startAddress)
-    const pressing = this.demanded || this.noSpace
+    const pressing = this.demanded || this.noSpace || this.isOutOfSpace
     const ahead = pressing ? segmentBytes : 2 * written + segmentBytes * AHEAD_SHARE
     if (head.filled < Math.min(segmentBytes, ahead)) return head
     const isNear = pressing || written >= segmentBytes * SPARE_SHARE
     // Who rids the log of old bytes ends the head early, however little is in it: a beginning to go on in is enough.
     if (!isNear && this.#erasures.length === 0) return undefined
-    if (this.#spares.length === 0) return this.live.length < segmentsMax ? "spare" : undefined
+    if (this.#spares.length === 0) return this.live.length < segmentsMax || this.#isEssential ? "spare" : undefined
     const enough = isNear ? segmentBytes : Math.min(SLICE_BYTES, segmentBytes)
     return this.#spares.find((spare) => spare.filled < enough)
+  }
+
+  get #mayDraw(): boolean {
+    return this.#isEssential && this.isOutOfSpace
+  }
+
+  /** An unfinished spare does not count, because the next failure removes it. */
+  get #hasRecovered(): boolean {
+    const { segmentBytes, segmentsMax } = this.#limits
+    if (this.#ranOutAt === undefined || this.#isEssential || this.live.length >= segmentsMax) return false
+    const ahead = this.head.startAddress + this.head.filled - Math.max(this.#written, this.#ranOutAt)
+    return ahead >= segmentBytes * RECOVERED_SHARE || this.spare?.filled === segmentBytes
   }
 
   get #nextSequence(): number {
@@ -308,6 +363,7 @@ export class WalSegments {
 
   #report(): void {
     this.demanded = false
+    this.#isEssential = false
     this.onProgress()
   }
 
@@ -345,9 +401,10 @@ export class WalSegments {
 
   /** In the thread pool: while the file system's journal is being written a file that grows has to wait. */
   readonly #fill = Effect.fnUntraced(function* (this: WalSegments, segment: WalSegmentFile) {
-    const length = Math.min(SLICE_BYTES, this.#limits.segmentBytes - segment.filled)
-    const { directory } = this.#limits
-    if (!leavesRoom(this.#disk, directory, length)) {
+    const { directory, segmentBytes } = this.#limits
+    const drawn = this.#mayDraw ? yield* attemptDisk(() => drawOnReserve(this.#disk, directory, segmentBytes)) : 0
+    const length = Math.min(drawn > 0 ? drawn : SLICE_BYTES, segmentBytes - segment.filled)
+    if (drawn === 0 && !leavesRoom(this.#disk, directory, length)) {
       return yield* new DiskError({ operation: "allocate", path: segment.path, code: "ENOSPC" })
     }
     yield* diskCallback((done) => segment.file.allocateLater(segment.filled, length, done))

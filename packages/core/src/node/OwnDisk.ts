@@ -1,0 +1,88 @@
+/**
+ * What a node does about its own full or stalled disk. Normally it only says so in its heartbeats, and the controller moves its
+ * leaderships. Two cases need more:
+ *
+ * - **The node cannot apply metadata**, so it would never learn that it was replaced. Once it has fallen behind the controller, it
+ *   resigns from the partitions that other replicas can lead.
+ * - **The controller is of an older release** and ignores the heartbeat's word. The node asks to be fenced, as for a shutdown. If that
+ *   would take a partition offline, it reports its other replicas as failed instead.
+ */
+import type { PartitionReport } from "../controller/Messages.ts"
+import type { MetadataImage } from "../metadata/MetadataImage.ts"
+import { type DiskProblem, isWritableWithout } from "../metadata/SickNodes.ts"
+
+export type Leadership = Omit<PartitionReport, "report">
+
+interface Leaderships {
+  readonly image: MetadataImage
+  readonly movable: ReadonlyArray<Leadership>
+  readonly areAllMovable: boolean
+}
+
+/** Per heartbeat. */
+const REPORTS_MAX = 200
+
+export class OwnDisk {
+  problem: DiskProblem | undefined
+  readonly #node: number
+  readonly #lagMsMax: number
+  readonly #image: () => MetadataImage
+  #isControllerOld = false
+  /** The controller had applied this much at that time. Replaced only once it is applied here too. */
+  #due = { offset: 0, atMs: 0 }
+  #leaderships: Leaderships | undefined
+  #nextReport = 0
+
+  constructor(node: number, lagMsMax: number, image: () => MetadataImage) {
+    this.#node = node
+    this.#lagMsMax = lagMsMax
+    this.#image = image
+  }
+
+  /** The controller has accepted a heartbeat. */
+  answered(nowMs: number, metadataOffset: number, knowsDisks: boolean): void {
+    this.#isControllerOld = !knowsDisks
+    if (this.#image().offset >= this.#due.offset) this.#due = { offset: metadataOffset, atMs: nowMs }
+  }
+
+  /** This node lacks metadata that the controller had a while ago. */
+  isBehind(nowMs: number): boolean {
+    return this.#image().offset < this.#due.offset && nowMs - this.#due.atMs > this.#lagMsMax
+  }
+
+  /** Partitions that this node leads and that would take records under another leader. */
+  get movable(): ReadonlyArray<Leadership> {
+    return this.#led().movable
+  }
+
+  get asksForFence(): boolean {
+    return this.problem !== undefined && this.#isControllerOld && this.#led().areAllMovable
+  }
+
+  /** For the next heartbeat. */
+  reports(): ReadonlyArray<PartitionReport> {
+    if (this.problem === undefined || !this.#isControllerOld || this.asksForFence) return []
+    const from = this.#nextReport < this.movable.length ? this.#nextReport : 0
+    this.#nextReport = from + REPORTS_MAX
+    const report = { _tag: "Offline", reason: `The disk is ${this.problem}.` } as const
+    return this.movable.slice(from, this.#nextReport).map((leadership) => ({ ...leadership, report }))
+  }
+
+  #led(): Leaderships {
+    const image = this.#image()
+    if (this.#leaderships?.image === image) return this.#leaderships
+    const movable: Array<Leadership> = []
+    let areAllMovable = true
+    for (const { topicId, partitions } of image.topics()) {
+      for (const one of partitions) {
+        if (one.leader !== this.#node) continue
+        const { partition, leaderEpoch: epoch, configVersion } = one
+        if (isWritableWithout(image.brokers, one, (node) => node === this.#node))
+          movable.push({ topicId, partition, epoch, configVersion })
+        else areAllMovable = false
+      }
+    }
+    this.#leaderships = { image, movable, areAllMovable }
+    return this.#leaderships
+  }
+}

@@ -1,0 +1,63 @@
+/** While this node's disk is full or stalled: tells the controller, and hands the metadata log to a healthy voter. */
+import { majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
+import { type DiskProblem, isSick } from "@chronik-effect/core/metadata/SickNodes.ts"
+import { Effect } from "effect"
+import { MetadataLog } from "../metadata/MetadataLog.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import type { SharedLog } from "../metadata/SharedLog.ts"
+import { NodeHealth } from "../observe/NodeHealth.ts"
+import { Peers } from "../peer/Peers.ts"
+import { Wal } from "../storage/wal/Wal.ts"
+import { ClusterHost } from "./ClusterHost.ts"
+
+const CHECK_MS = 200
+/** The log takes no entries during a transfer, so a failed one is not repeated at once. */
+const RETRY_MS = 1_500
+
+export const followOwnDisk = Effect.fnUntraced(function* (
+  log: SharedLog,
+  changed: (problem: DiskProblem | undefined) => void
+) {
+  const host = yield* ClusterHost
+  const wal = yield* Wal
+  const peers = yield* Peers
+  const { image } = yield* MetadataStore
+  const { quorum } = yield* MetadataLog
+  /** End of this leader's log at the last check. A voter that lacks it by now may be sick too, even if the metadata cannot say so. */
+  let earlierEnd = Number.POSITIVE_INFINITY
+  let attempts = 0
+
+  const handOver = (): boolean => {
+    const { configuration, endOffsetOf } = quorum()
+    const healthy = configuration.voters.filter(
+      (voter) =>
+        voter.node !== host.node &&
+        peers.isConnected(voter.node) &&
+        !isSick(image().brokers, voter.node) &&
+        (endOffsetOf(voter) ?? 0) >= earlierEnd
+    )
+    earlierEnd = endOffsetOf(host) ?? 0
+    // Without a healthy majority no successor would do better, and there might be none at all.
+    if (healthy.length < majorityOf(configuration.voters.length)) return false
+    return log.transferLeadership(healthy[attempts++ % healthy.length]!) === "started"
+  }
+  const alarm = host.alarm(() => {
+    if (wal.problem() === undefined) return
+    alarm.set(host.nowMs() + (log.leads() && handOver() ? RETRY_MS : CHECK_MS))
+  })
+  const follow = (): void => {
+    changed(wal.problem())
+    earlierEnd = Number.POSITIVE_INFINITY
+    alarm.set(host.nowMs())
+  }
+  const unsubscribe = (yield* NodeHealth).listen(({ kind }) => {
+    if (kind === "disk-full" || kind === "disk-stalled") follow()
+  })
+  if (wal.problem() !== undefined) follow()
+  yield* Effect.addFinalizer(() =>
+    Effect.sync(() => {
+      unsubscribe()
+      alarm.stop()
+    })
+  )
+})

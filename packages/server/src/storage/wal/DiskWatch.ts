@@ -1,0 +1,95 @@
+/**
+ * Decides whether the disk under the write-ahead log is full or stalled, and reports that to `NodeHealth`.
+ *
+ * - **Full**: the log rejected a frame for lack of disk space and has not allocated a useful amount since.
+ * - **Stalled**: one write or fsync of the log has been running for longer than the limit. Waiting for the settler or for
+ *   a slow disk that completes its fsyncs is backpressure and does not count.
+ *
+ * A problem is cleared only after the disk has been healthy for a while. That time doubles with each relapse, so that a disk
+ * at the edge does not move leaderships back and forth. An idle log has no timer.
+ */
+import type { DiskProblem } from "@chronik-effect/core/metadata/SickNodes.ts"
+import { Effect } from "effect"
+import type { ProblemList } from "../../observe/NodeHealth.ts"
+import { Signal } from "./WalSignal.ts"
+
+export interface WatchedLog {
+  readonly directory: string
+  readonly stallMs: number
+  readonly nowMs: () => number
+  /** Age of the oldest disk operation in progress; 0 if there is none. */
+  readonly waitingMs: () => number
+  readonly isOutOfSpace: () => boolean
+  /** Called after `problem` has changed. */
+  readonly changed: () => void
+}
+
+const CHECK_MS_MAX = 250
+const RECOVERY_MS_MIN = 1_000
+const RECOVERY_MS_MAX = 60_000
+/** A problem that returns within this time is a relapse. */
+const RELAPSE_MS = 300_000
+
+export class DiskWatch {
+  problem: DiskProblem | undefined
+  readonly #log: WatchedLog
+  readonly #health: ProblemList
+  readonly #signal = new Signal()
+  readonly #checkMs: number
+  #wasOverdue = false
+  #healthyMs = 0
+  #recoveryMs = RECOVERY_MS_MIN
+  #recoveredAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(log: WatchedLog, health: ProblemList) {
+    this.#log = log
+    this.#health = health
+    this.#checkMs = Math.min(CHECK_MS_MAX, log.stallMs / 4)
+  }
+
+  /** A disk operation has started, or the log has run out of space. */
+  readonly wake = (): void => this.#signal.notify()
+
+  readonly run: Effect.Effect<never> = Effect.forever(
+    Effect.gen({ self: this }, function* (this: DiskWatch) {
+      if (this.problem === undefined && this.#log.waitingMs() === 0) yield* this.#signal.wait
+      yield* Effect.sleep(this.#checkMs)
+      this.#check()
+    })
+  )
+
+  #check(): void {
+    const { stallMs, waitingMs, isOutOfSpace } = this.#log
+    // Twice in a row: after a pause of the process, timers fire before completed operations are delivered.
+    const isOverdue = waitingMs() >= stallMs
+    const isStalled = isOverdue && this.#wasOverdue
+    this.#wasOverdue = isOverdue
+    this.#healthyMs = isOutOfSpace() || waitingMs() >= stallMs / 4 ? 0 : this.#healthyMs + this.#checkMs
+    if (isStalled) this.#become("stalled")
+    else if (isOutOfSpace()) this.#become("full")
+    else if (this.#healthyMs > this.#recoveryMs) this.#become(undefined)
+  }
+
+  #become(problem: DiskProblem | undefined): void {
+    const before = this.problem
+    if (problem === before) return
+    const nowMs = this.#log.nowMs()
+    if (problem === undefined) this.#recoveredAtMs = nowMs
+    if (before === undefined) {
+      const isRelapse = nowMs - this.#recoveredAtMs < RELAPSE_MS
+      this.#recoveryMs = isRelapse ? Math.min(2 * this.#recoveryMs, RECOVERY_MS_MAX) : RECOVERY_MS_MIN
+    }
+    this.problem = problem
+    // The new problem first, so that the node never looks healthy in between.
+    if (problem !== undefined) this.#health.report({ kind: `disk-${problem}`, message: this.#describe(problem) })
+    if (before !== undefined) this.#health.clear({ kind: `disk-${before}` })
+    this.#log.changed()
+  }
+
+  #describe(problem: DiskProblem): string {
+    const { directory, stallMs } = this.#log
+    return problem === "full"
+      ? `The disk of ${directory} is full, so no records are stored. Free space, delete a topic or lower its retention; writes resume automatically.`
+      : `A write or fsync in ${directory} has taken more than ${stallMs} ms (disk.stall.timeout.ms), so no records are stored. Check the volume; writes resume automatically when it responds.`
+  }
+}
