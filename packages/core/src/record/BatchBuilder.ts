@@ -82,25 +82,15 @@ export class BatchBuilder {
 
   /** Appends at `offsetDelta` from the batch's base offset: compaction leaves gaps. */
   appendAt(offsetDelta: number, record: RecordInput): void {
-    assert(offsetDelta > this.lastOffsetDelta && offsetDelta <= 0x7fff_ffff, "record offsets rise within a batch")
-    const timestamp = record.timestamp ?? this.baseTimestamp ?? RecordBatch.NO_TIMESTAMP
-    this.baseTimestamp ??= timestamp
-    const timestampDelta = timestamp - this.baseTimestamp
     const key = record.key ?? null
     const value = record.value ?? null
     const headers = record.headers ?? NO_HEADERS
     const headerKeys = headers.map((header) => header.keyBytes ?? utf8Bytes(header.key))
-    let length = 1 + varlongSize(timestampDelta) + varintSize(offsetDelta) + fieldSize(key) + fieldSize(value)
-    length += varintSize(headers.length)
+    let length = fieldSize(key) + fieldSize(value) + varintSize(headers.length)
     for (let i = 0; i < headers.length; i++) length += fieldSize(headerKeys[i]!) + fieldSize(headers[i]!.value)
 
-    const end = this.pos + varintSize(length) + length
-    this.reserve(end)
+    let pos = this.begin(offsetDelta, record.timestamp ?? this.baseTimestamp ?? RecordBatch.NO_TIMESTAMP, length)
     const { bytes } = this
-    let pos = writeVarint(bytes, this.pos, length)
-    bytes[pos++] = 0
-    pos = writeVarlong(bytes, pos, timestampDelta)
-    pos = writeVarint(bytes, pos, offsetDelta)
     pos = writeField(bytes, pos, key)
     pos = writeField(bytes, pos, value)
     pos = writeVarint(bytes, pos, headers.length)
@@ -108,11 +98,32 @@ export class BatchBuilder {
       pos = writeField(bytes, pos, headerKeys[i]!)
       pos = writeField(bytes, pos, headers[i]!.value)
     }
-    assert(pos === end, "a record is as long as its length field says")
+    assert(pos === this.pos, "a record is as long as its length field says")
+  }
+
+  /** Appends a record of another batch with the next offset, without decoding it. `content` is from `RecordReader.content`. */
+  appendEncoded(timestamp: number, content: Uint8Array): void {
+    const pos = this.begin(this.lastOffsetDelta + 1, timestamp, content.length)
+    this.bytes.set(content, pos)
+  }
+
+  /** Adds a record, and returns the position at which the caller must write its `contentBytes`. */
+  private begin(offsetDelta: number, timestamp: number, contentBytes: number): number {
+    assert(offsetDelta > this.lastOffsetDelta && offsetDelta <= 0x7fff_ffff, "record offsets rise within a batch")
+    this.baseTimestamp ??= timestamp
+    const timestampDelta = timestamp - this.baseTimestamp
+    const length = 1 + varlongSize(timestampDelta) + varintSize(offsetDelta) + contentBytes
+    const end = this.pos + varintSize(length) + length
+    this.reserve(end)
+    const { bytes } = this
+    let pos = writeVarint(bytes, this.pos, length)
+    bytes[pos++] = 0
+    pos = writeVarlong(bytes, pos, timestampDelta)
     this.pos = end
     this.recordsCount++
     this.lastOffsetDelta = offsetDelta
     if (timestamp > this.maxTimestamp) this.maxTimestamp = timestamp
+    return writeVarint(bytes, pos, offsetDelta)
   }
 
   /** A fresh array with the whole batch; the builder keeps its records until `reset`. */

@@ -67,6 +67,7 @@ export class RecordReader {
   /** NaN: each record has its own time. */
   private readonly appendTime: number
   private readonly cursor: VarintCursor
+  private contentStart = 0
   private headersStart = 0
   private headersEnd = 0
 
@@ -106,6 +107,7 @@ export class RecordReader {
     this.attributes = bytes[cursor.pos++]!
     const timestampDelta = readVarlong(cursor)
     const offsetDelta = readVarint(cursor)
+    this.contentStart = cursor.pos
     const keyLength = readVarint(cursor)
     const keyStart = cursor.pos
     if (keyLength > 0) cursor.pos += keyLength
@@ -155,6 +157,11 @@ export class RecordReader {
   /** A view, valid as long as the batch's bytes. */
   value(): Uint8Array | null {
     return this.valueLength < 0 ? null : this.bytes.subarray(this.valueStart, this.valueStart + this.valueLength)
+  }
+
+  /** Key, value and headers as they are encoded. A view, valid as long as the batch's bytes. */
+  content(): Uint8Array {
+    return this.bytes.subarray(this.contentStart, this.headersEnd)
   }
 
   headers(): ReadonlyArray<RecordHeader> {

@@ -3,7 +3,7 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
-import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
+import { CreateTopicsApi, type CreateTopicsResponse } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
@@ -42,6 +42,26 @@ const TOPIC_RESOURCE = 2
 const BROKER_DEFAULT = -1
 
 export const createTopic = (client: KafkaClient, topic: NewTopic): Effect.Effect<CreatedTopic, ClientError> =>
+  Effect.map(requestTopic(client, topic, false), (made) => ({
+    partitions: made.numPartitions,
+    replicationFactor: made.replicationFactor
+  }))
+
+/** Checks that the topic could be created, and returns the configs that it would have; none if the broker does not say. */
+export const validateTopic = (
+  client: KafkaClient,
+  topic: NewTopic
+): Effect.Effect<ReadonlyMap<string, string | null>, ClientError> =>
+  Effect.map(
+    requestTopic(client, topic, true),
+    ({ configs }) => new Map((configs ?? []).map(({ name, value }) => [name, value]))
+  )
+
+const requestTopic = (
+  client: KafkaClient,
+  topic: NewTopic,
+  validateOnly: boolean
+): Effect.Effect<CreateTopicsResponse["topics"][number], ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
       const answer = yield* connection.request(
@@ -59,7 +79,8 @@ export const createTopic = (client: KafkaClient, topic: NewTopic): Effect.Effect
               configs: [...(topic.configs ?? [])].map(([name, value]) => ({ name, value }))
             }
           ],
-          timeoutMs: client.timeoutMs
+          timeoutMs: client.timeoutMs,
+          validateOnly
         },
         client.timeoutMs
       )
@@ -68,7 +89,7 @@ export const createTopic = (client: KafkaClient, topic: NewTopic): Effect.Effect
       if (made === undefined || code !== ErrorCode.NONE) {
         return yield* brokerError(code, `Creating topic ${topic.name}`, made?.errorMessage)
       }
-      return { partitions: made.numPartitions, replicationFactor: made.replicationFactor }
+      return made
     })
   )
 

@@ -177,7 +177,7 @@ export const groupOffsets = (
 export const setGroupOffsets = (
   client: KafkaClient,
   groupId: string,
-  offsets: ReadonlyArray<TopicPartition & { readonly offset: number }>
+  offsets: ReadonlyArray<TopicPartition & { readonly offset: number; readonly metadata?: string }>
 ): Effect.Effect<void, ClientError> =>
   client.atCoordinator(groupId, (connection) =>
     Effect.gen(function* () {
@@ -185,10 +185,10 @@ export const setGroupOffsets = (
       if (typeof offered !== "number") return yield* offered
       const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, partitions]) => ({
         name,
-        partitions: partitions.map(({ partition, offset }) => ({
+        partitions: partitions.map(({ partition, offset, metadata = "" }) => ({
           partitionIndex: partition,
           committedOffset: offset,
-          committedMetadata: ""
+          committedMetadata: metadata
         }))
       }))
       const answer = yield* connection.requestIn(OffsetCommitApi, Math.min(offered, BY_NAME_MAX), { groupId, topics })
