@@ -5,9 +5,12 @@
  * topics get a replica on each of up to three nodes unless they are told otherwise.
  */
 import { randomBytes } from "node:crypto"
-import { rmSync, writeFileSync } from "node:fs"
+import { existsSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
+import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import { CliFailure } from "../CliFailure.ts"
+import { brokerNameOfVariable } from "../settings/BrokerSettings.ts"
+import { restrictsClients } from "../settings/Protection.ts"
 import type { Answer, Order } from "./DevControl.ts"
 import { DevNode } from "./DevNode.ts"
 
@@ -28,12 +31,33 @@ const ADMIN_PORT_DISTANCE = 2_000
 const REPLICAS_MAX = 3
 /** In a config: the number of the node that gets it. */
 const NODE = "{node}"
+const BROKER_VARIABLE = "CHRONIK_BROKER_"
 const PORT_LAST = 65_535
 export const PORT_MAX = PORT_LAST - PEER_PORT_DISTANCE
 
 /** Where operators look into the node that has this Kafka port; 0, any free one, where there is no such port. */
 export const adminPortOf = (kafkaPort: number): number =>
   kafkaPort + ADMIN_PORT_DISTANCE > PORT_LAST ? 0 : kafkaPort + ADMIN_PORT_DISTANCE
+
+/** By `--set` and by the variables that the nodes inherit. */
+const isSecured = (set: ReadonlyArray<string>): boolean => {
+  const broker = new Map<string, string>()
+  for (const [name, value = ""] of Object.entries(process.env)) {
+    if (name.startsWith(BROKER_VARIABLE)) broker.set(brokerNameOfVariable(name, BROKER_VARIABLE), value)
+  }
+  for (const config of set) {
+    const [name = "", ...value] = config.replaceAll(NODE, "1").split("=")
+    broker.set(name.trim(), value.join("="))
+  }
+  return restrictsClients({ ...defaultNodeConfig, broker })
+}
+
+/** Kept across runs, so that a node started by hand can use it too. */
+const secretFileIn = (directory: string): string => {
+  const file = join(directory, "cluster.secret")
+  if (!existsSync(file)) writeFileSync(file, randomBytes(32).toString("base64url"), { flag: "wx", mode: 0o600 })
+  return file
+}
 
 export class DevCluster {
   readonly nodes: ReadonlyArray<DevNode>
@@ -46,10 +70,7 @@ export class DevCluster {
     const portOf = (node: number) => kafkaPort + node - 1
     const peers = ids.flatMap((node) => ["--peer", `${node}@127.0.0.1:${portOf(node) + PEER_PORT_DISTANCE}`])
     const configs = [`default.replication.factor=${Math.min(nodes, REPLICAS_MAX)}`, ...set]
-    // A new one for each run: all nodes start and end together.
-    const secretFile = join(directory, "cluster.secret")
-    rmSync(secretFile, { force: true })
-    writeFileSync(secretFile, randomBytes(32).toString("base64url"), { flag: "wx", mode: 0o600 })
+    const secret = isSecured(set) ? ["--cluster-secret-file", secretFileIn(directory)] : []
     this.nodes = ids.map((node) => {
       const made: DevNode = new DevNode({
         node,
@@ -58,7 +79,7 @@ export class DevCluster {
         args: [
           ...["--node-id", String(node), "--kafka-port", String(portOf(node))],
           ...["--admin-port", String(adminPortOf(portOf(node)))],
-          ...["--data-dir", join(directory, `node-${node}`), "--cluster-secret-file", secretFile, ...peers],
+          ...["--data-dir", join(directory, `node-${node}`), ...secret, ...peers],
           ...configs.flatMap((config) => ["--set", config.replaceAll(NODE, String(node))])
         ],
         terminal: {
