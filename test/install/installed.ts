@@ -9,6 +9,7 @@ import { deepStrictEqual } from "node:assert"
 import { cpSync, readdirSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { emptyProject, type Ground, makeGround, npmInstall, REPOSITORY, removeGround, run, serve } from "./Ground.ts"
+import { runImage } from "./image.ts"
 import { runReadme } from "./readme.ts"
 
 const PROJECTS = join(import.meta.dirname, "projects")
@@ -79,6 +80,12 @@ async function fromFile(ground: Ground, packed: string): Promise<void> {
   await onEachNode(ground, cwd, "the packed file")
 }
 
+async function image(ground: Ground, packed: string): Promise<void> {
+  const beganMs = performance.now()
+  await runImage(join(ground.folder, "image"), packed)
+  pass("the commands of the Dockerfile: install, serve, health check, stop", beganMs)
+}
+
 async function projects(ground: Ground, packed: string): Promise<void> {
   const cwd = join(ground.folder, "projects")
   const node = ground.nodes.get(OLDEST)
@@ -97,6 +104,7 @@ try {
   const packed = await pack(ground)
   await publishable()
   await fromFile(ground, packed)
+  await image(ground, packed)
   await fromGit(ground)
   await projects(ground, packed)
   console.log(`${passed} passed, 0 failed`)

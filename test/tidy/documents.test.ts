@@ -20,6 +20,7 @@ describe("documents", () => {
     ...[
       "docs/admin.md",
       "docs/using.md",
+      "docs/switching.md",
       "docs/operations.md",
       "docs/requirements.md",
       "docs/performance.md",

@@ -18,6 +18,10 @@ const NODE_FLAGS: ReadonlyArray<Flag> = [
     value: "FILE",
     doc: "TOML with these settings and a table [broker], or Kafka's server.properties; or CHRONIK_CONFIG"
   },
+  {
+    name: "kafka-env",
+    doc: "Read KAFKA_* and KAFKA_CFG_* variables as Kafka's container images do; or CHRONIK_KAFKA_ENV"
+  },
   ...SETTINGS,
   { name: "set", value: "NAME=VALUE", doc: "A broker config by Kafka's name: log.retention.ms=7d", repeated: true }
 ]

@@ -1,6 +1,8 @@
 /** The settings of the admin port, put together. */
-import type { AdminSetting } from "@chronik-effect/server/config/NodeConfig.ts"
+import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
+import type { AdminSetting, NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { DEFAULT_ADMIN } from "@chronik-effect/server/config/NodeDefaults.ts"
+import * as Result from "effect/Result"
 import { usage } from "../CliFailure.ts"
 import { LOOPBACK } from "./PeerChecks.ts"
 import type { Draft } from "./Setting.ts"
@@ -20,6 +22,15 @@ export function adminOf(draft: AdminDraft, readKey: (path: string) => string): A
   const port = adminPort ?? DEFAULT_ADMIN.port
   const key = adminKeyFile === undefined ? {} : { key: keyOf(readKey(adminKeyFile), adminKeyFile) }
   return { host, port, exactly: adminPort !== undefined, ...key }
+}
+
+/** Kafka's files often give 9094 to a listener. The default admin port then takes a free port instead of racing for that one. */
+export function adminBesideListeners(values: NodeConfigValues): Pick<NodeConfigValues, "admin"> {
+  const { admin = DEFAULT_ADMIN } = values
+  if (admin === "off" || admin.exactly) return {}
+  const listeners = Result.getOrElse(listenersOf(values, values.broker), () => [])
+  const isTaken = values.peerPort === admin.port || listeners.some(({ port }) => port === admin.port)
+  return isTaken ? { admin: { ...admin, port: 0 } } : {}
 }
 
 /** It travels in a header. */

@@ -7,9 +7,9 @@
  * @see https://opentelemetry.io/docs/specs/otel/protocol/exporter/
  */
 import type { OtlpSettings, OtlpTarget } from "@chronik-effect/server/config/OtlpSettings.ts"
+import type { Env } from "./Environment.ts"
 import type { Settling } from "./Settling.ts"
 
-type Env = Readonly<Record<string, string | undefined>>
 type Signal = "TRACES" | "METRICS"
 
 const PERIOD_MS = 5_000

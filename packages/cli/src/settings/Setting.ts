@@ -84,7 +84,7 @@ export function readAddress(text: string, where: string): Advertised {
 }
 
 /** `1@host:9093`, several of them with commas in between. */
-function readPeers(text: string, where: string): ReadonlyArray<PeerSetting> {
+export function readPeers(text: string, where: string): ReadonlyArray<PeerSetting> {
   const peers = text.split(",").map((one): PeerSetting => {
     const match = /^\s*(\d{1,10})@(.+)$/.exec(one)
     const address = match === null ? undefined : readAddress(match[2]!, where)

@@ -1,5 +1,5 @@
 /**
- * Where a node's settings come from, and which one wins: flag > environment > file > default.
+ * Where a node's settings come from, and which one wins: flag > `CHRONIK_*` > `KAFKA_*` (with `--kafka-env`) > file > default.
  *
  * Each source is read into the same draft, the weakest first, so that the last writer wins. The file is TOML: the settings
  * by their names, and a table `[broker]` with Kafka's dotted names; or Kafka's own `server.properties`. Reading the file is the
@@ -10,24 +10,20 @@ import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts
 import { parse as parseToml, TomlError } from "smol-toml"
 import { didYouMean, nearest } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
-import { adminOf } from "./AdminChecks.ts"
+import { adminBesideListeners, adminOf } from "./AdminChecks.ts"
 import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret } from "./BrokerSettings.ts"
-import { fileText } from "./FileText.ts"
+import { given, injectedNames, readFile, type SourceInput } from "./Environment.ts"
+import { applyKafkaCluster, MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
+import { applyImageDefaults, mountedProperties, warnOfKafkaEnv, withKafkaEnv } from "./KafkaEnv.ts"
 import { checkListeners, resolveOpenValues } from "./ListenerChecks.ts"
 import { applyOtelVariables } from "./OtelVariables.ts"
 import { checkPeers, peerHostOf, secretsOf } from "./PeerChecks.ts"
 import { areProperties } from "./Properties.ts"
-import { applyKafkaProperties, propertiesOfFile } from "./ServerProperties.ts"
-import { SETTINGS, type Setting, settingByName, variableOf } from "./Setting.ts"
+import { applyKafkaProperties, type KafkaProperty, propertiesOfFile } from "./ServerProperties.ts"
+import { readSwitch, SETTINGS, type Setting, settingByName, variableOf } from "./Setting.ts"
 import { attempt, newSettling, type Settling, throwProblems } from "./Settling.ts"
 
-export interface SourceInput {
-  /** By flag name, as the command line gave them; `set` holds the `name=value` pairs and `config` the file. */
-  readonly flags: ReadonlyMap<string, ReadonlyArray<string>>
-  readonly env: Readonly<Record<string, string | undefined>>
-  /** The file as it was saved, or its text; or an error of node:fs. */
-  readonly readFile: (path: string) => Uint8Array | string
-}
+export type { SourceInput }
 
 export interface Settled {
   readonly values: NodeConfigValues
@@ -40,17 +36,13 @@ export interface Settled {
 const BROKER_TABLE = "broker"
 const VARIABLE_PREFIX = "CHRONIK_"
 const BROKER_VARIABLE_PREFIX = "CHRONIK_BROKER_"
-/** Variables that other commands read. */
-const OTHER_VARIABLES = ["CHRONIK_CONFIG", "CHRONIK_BOOTSTRAP_SERVER", "CHRONIK_ADMIN"]
+/** Variables that are not in `SETTINGS`. */
+const OTHER_VARIABLES = ["CHRONIK_CONFIG", "CHRONIK_KAFKA_ENV", "CHRONIK_BOOTSTRAP_SERVER", "CHRONIK_ADMIN"]
 
 /** Puts the three sources together. Throws a `CliFailure` that lists all rejected broker configs. */
 export function settle(input: SourceInput): Settled {
   const settling = newSettling(input.env, (file) => readFile(file, input))
-  const path = input.flags.get("config")?.[0] ?? given(input.env, "CHRONIK_CONFIG")
-  if (path !== undefined) applyFile(path, readFile(atHome(path, input.env), input), settling)
-  applyEnvironment(input.env, settling)
-  applyFlags(input.flags, settling)
-  applyOtelVariables(input.env, settling)
+  applySources(input, settling)
   resolveOpenValues(settling)
   const { clusterSecretFile, previousClusterSecretFile, adminHost, adminPort, adminKeyFile, ...settled } =
     settling.draft
@@ -58,42 +50,41 @@ export function settle(input: SourceInput): Settled {
   const secret = secretsOf(settling.draft, (file) => readFile(atHome(file, input.env), input, "cluster secret"))
   const admin = adminOf(settling.draft, (file) => readFile(atHome(file, input.env), input, "admin key"))
   const values = { ...defaultNodeConfig, ...settled, ...secret, ...(admin === undefined ? {} : { admin }) }
-  Object.assign(values, peerHostOf(values, settling.draft))
+  Object.assign(values, peerHostOf(values, settling.draft), adminBesideListeners(values))
   attempt(settling, () => void settling.warnings.push(...checkPeers(values)))
   checkListeners(values, settling)
   throwProblems(settling)
   return { values, warnings: settling.warnings, origins: settling.origins }
 }
 
+function applySources(input: SourceInput, settling: Settling): void {
+  const { flags, env } = input
+  const kafkaEnv = readSwitch(
+    flags.get("kafka-env")?.[0] ?? env.CHRONIK_KAFKA_ENV ?? "",
+    "The variable CHRONIK_KAFKA_ENV"
+  )
+  const path =
+    flags.get("config")?.[0] ?? given(env, "CHRONIK_CONFIG") ?? (kafkaEnv ? mountedProperties(input) : undefined)
+  const file = path === undefined ? [] : applyFile(path, readFile(atHome(path, env), input), settling)
+  const properties = kafkaEnv ? withKafkaEnv(file, input, settling) : file
+  const source = [...(file.length > 0 ? [path] : []), ...(kafkaEnv ? ["the environment"] : [])].join(" and ")
+  applyKafkaProperties(
+    properties.filter(({ name }) => !MEMBERSHIP_KEYS.has(name)),
+    source,
+    settling
+  )
+  applyEnvironment(env, settling)
+  applyFlags(flags, settling)
+  applyKafkaCluster(properties, settling)
+  applyOtelVariables(env, settling)
+  if (kafkaEnv) applyImageDefaults(input, settling)
+  else warnOfKafkaEnv(input, settling)
+}
+
 /** `~/data`: a shell does not resolve it behind "=" or in a file, and nobody means a directory called "~". */
 const atHome = (path: string, env: SourceInput["env"]): string => {
   const home = env.HOME ?? env.USERPROFILE
   return home !== undefined && /^~(?=$|[/\\])/.test(path) ? home + path.slice(1) : path
-}
-
-/** An empty variable is none: compose files and CI systems set them for what nobody gave. */
-const given = (env: SourceInput["env"], name: string): string | undefined => {
-  const text = env[name]
-  return text === undefined || text.trim() === "" ? undefined : text
-}
-
-function readFile(path: string, input: SourceInput, what = "configuration"): string {
-  let content: Uint8Array | string
-  try {
-    content = input.readFile(path)
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code
-    const why =
-      code === "ENOENT"
-        ? "there is no such file"
-        : code === "EACCES"
-          ? "reading it is not permitted"
-          : code === "EISDIR"
-            ? "it is a directory"
-            : String(error)
-    throw usage(`The ${what} file ${path} cannot be read: ${why}.`)
-  }
-  return typeof content === "string" ? content : fileText(content, path)
 }
 
 function applySetting(setting: Setting, text: string, where: string, origin: string, settling: Settling): void {
@@ -131,25 +122,6 @@ function applyFlags(flags: SourceInput["flags"], settling: Settling): void {
   }
 }
 
-/**
- * Variables that Kubernetes makes for a Service of the namespace (`CHRONIK_KAFKA_PORT=tcp://10.0.0.1:9092` for one that is called
- * "chronik-kafka"): nobody typed them. One that the container sets itself under such a name is no address and counts.
- */
-function injectedNames(env: SourceInput["env"]): ReadonlySet<string> {
-  const injected = new Set<string>()
-  for (const name of Object.keys(env)) {
-    if (!name.startsWith(VARIABLE_PREFIX.slice(0, -1)) || !name.endsWith("_SERVICE_HOST")) continue
-    const service = name.slice(0, -"_SERVICE_HOST".length)
-    for (const [other, text] of Object.entries(env)) {
-      if (!other.startsWith(`${service}_`)) continue
-      const rest = other.slice(service.length + 1)
-      if (/^SERVICE_(HOST|PORT)/.test(rest) || /^PORT_\d+_(TCP|UDP|SCTP)/.test(rest)) injected.add(other)
-      else if (rest === "PORT" && /^(tcp|udp|sctp):\/\//.test(text ?? "")) injected.add(other)
-    }
-  }
-  return injected
-}
-
 function applyEnvironment(env: SourceInput["env"], settling: Settling): void {
   const isOn = (name: string) => /^(true|1|yes|on)$/i.test(env[variableOf(name)] ?? "")
   refuseTwoModes(isOn, "The variables CHRONIK_EPHEMERAL and CHRONIK_UNSAFE_NO_FSYNC")
@@ -178,9 +150,10 @@ function applyEnvironment(env: SourceInput["env"], settling: Settling): void {
   }
 }
 
-function applyFile(path: string, text: string, settling: Settling): void {
+/** Applies a TOML file. The properties of a `server.properties` are returned instead, to be merged with `KAFKA_*` variables. */
+function applyFile(path: string, text: string, settling: Settling): ReadonlyArray<KafkaProperty> {
   const table = path.endsWith(".properties") || areProperties(text, isKafkaName) ? undefined : parseFile(path, text)
-  if (table === undefined) return applyKafkaProperties(propertiesOfFile(path, text), path, settling)
+  if (table === undefined) return propertiesOfFile(path, text)
   refuseTwoModes((name) => table[name] === true, `The keys "ephemeral" and "unsafe-no-fsync" of ${path}`)
   for (const [key, value] of Object.entries(table)) {
     if (key === BROKER_TABLE && isTable(value)) {
@@ -198,6 +171,7 @@ function applyFile(path: string, text: string, settling: Settling): void {
     }
     applySetting(setting, scalar(value, path, key), `"${key}" in ${path}${lineOf(text, key)}`, path, settling)
   }
+  return []
 }
 
 function parseFile(path: string, text: string): Record<string, unknown> {

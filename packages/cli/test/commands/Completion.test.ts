@@ -27,7 +27,7 @@ describe("completions", () => {
     expect(offered(stdout, "topi")).toEqual(["topic"])
     expect(offered(stdout, "topic", "")).toEqual(expect.arrayContaining(["create", "list", "alter", "--help"]))
     expect(offered(stdout, "topic", "create", "orders", "--part")).toEqual(["--partitions"])
-    expect(offered(stdout, "serve", "--kafka")).toEqual(["--kafka-port"])
+    expect(offered(stdout, "serve", "--kafka")).toEqual(["--kafka-env", "--kafka-port"])
   })
 
   it.each(["zsh", "fish"])("name every command in %s", async (shell) => {

@@ -1,0 +1,40 @@
+# Three nodes: docker compose -f deploy/compose.cluster.yaml up
+# Other containers connect to kafka-1:29092, programs on the host to localhost:19092.
+# For development: clients do not authenticate, and neither do the nodes on port 9093, which is not published.
+x-cluster: &cluster
+  KAFKA_PROCESS_ROLES: broker,controller
+  KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093
+  KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
+  KAFKA_LISTENERS: INSIDE://:29092,HOST://:9092,CONTROLLER://:9093
+  KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,HOST:PLAINTEXT,CONTROLLER:PLAINTEXT
+  KAFKA_DEFAULT_REPLICATION_FACTOR: 3
+  KAFKA_MIN_INSYNC_REPLICAS: 2
+services:
+  kafka-1:
+    build: ..
+    ports: ["127.0.0.1:19092:9092"]
+    volumes: ["data-1:/var/lib/kafka/data"]
+    environment:
+      <<: *cluster
+      KAFKA_NODE_ID: 1
+      KAFKA_ADVERTISED_LISTENERS: INSIDE://kafka-1:29092,HOST://localhost:19092
+  kafka-2:
+    build: ..
+    ports: ["127.0.0.1:19093:9092"]
+    volumes: ["data-2:/var/lib/kafka/data"]
+    environment:
+      <<: *cluster
+      KAFKA_NODE_ID: 2
+      KAFKA_ADVERTISED_LISTENERS: INSIDE://kafka-2:29092,HOST://localhost:19093
+  kafka-3:
+    build: ..
+    ports: ["127.0.0.1:19094:9092"]
+    volumes: ["data-3:/var/lib/kafka/data"]
+    environment:
+      <<: *cluster
+      KAFKA_NODE_ID: 3
+      KAFKA_ADVERTISED_LISTENERS: INSIDE://kafka-3:29092,HOST://localhost:19094
+volumes:
+  data-1: {}
+  data-2: {}
+  data-3: {}

@@ -1,0 +1,73 @@
+# Three nodes; clients in the Kubernetes cluster connect to kafka:9092. Needs Kubernetes 1.28 or later, for the pod index label.
+# Push the image to your registry, name it below, and create the two secrets:
+#   kubectl create secret generic kafka --from-literal=cluster="$(openssl rand -base64 32)" --from-literal=admin="$(openssl rand -base64 32)"
+apiVersion: v1
+kind: Service
+metadata: { name: kafka }
+spec:
+  selector: { app: kafka }
+  ports: [{ name: kafka, port: 9092 }]
+---
+apiVersion: v1
+kind: Service
+metadata: { name: kafka-nodes }
+spec:
+  clusterIP: None
+  # A node becomes ready only after it has reached the others.
+  publishNotReadyAddresses: true
+  selector: { app: kafka }
+  ports: [{ name: peers, port: 9093 }]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: kafka }
+spec:
+  maxUnavailable: 1
+  selector: { matchLabels: { app: kafka } }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: kafka }
+spec:
+  serviceName: kafka-nodes
+  replicas: 3
+  # A new cluster needs all of its nodes at once.
+  podManagementPolicy: Parallel
+  selector: { matchLabels: { app: kafka } }
+  template:
+    metadata: { labels: { app: kafka } }
+    spec:
+      securityContext: { runAsNonRoot: true, fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch }
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: { app: kafka } }
+      containers:
+        - name: kafka
+          image: registry.example.com/chronik-effect:0.1.0
+          env:
+            - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            - { name: KAFKA_NODE_ID, valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } } }
+            - { name: KAFKA_CONTROLLER_QUORUM_VOTERS, value: "0@kafka-0.kafka-nodes:9093,1@kafka-1.kafka-nodes:9093,2@kafka-2.kafka-nodes:9093" }
+            - { name: KAFKA_CONTROLLER_LISTENER_NAMES, value: "CONTROLLER" }
+            - { name: KAFKA_LISTENERS, value: "PLAINTEXT://:9092,CONTROLLER://:9093" }
+            - { name: KAFKA_ADVERTISED_LISTENERS, value: "PLAINTEXT://kafka-$(KAFKA_NODE_ID).kafka-nodes.$(NAMESPACE).svc:9092" }
+            - { name: KAFKA_DEFAULT_REPLICATION_FACTOR, value: "3" }
+            - { name: KAFKA_MIN_INSYNC_REPLICAS, value: "2" }
+            - { name: CHRONIK_CLUSTER_SECRET_FILE, value: "/etc/kafka/secrets/cluster" }
+            - { name: CHRONIK_ADMIN_KEY_FILE, value: "/etc/kafka/secrets/admin" }
+            - { name: CHRONIK_ADMIN_HOST, value: "0.0.0.0" }
+          ports: [{ name: kafka, containerPort: 9092 }, { name: admin, containerPort: 9644 }]
+          # Recovery after a crash may take minutes.
+          startupProbe: { httpGet: { path: /health, port: admin }, periodSeconds: 5, failureThreshold: 120 }
+          livenessProbe: { httpGet: { path: /health, port: admin }, timeoutSeconds: 5, failureThreshold: 6 }
+          readinessProbe: { httpGet: { path: /ready, port: admin }, timeoutSeconds: 5 }
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/kafka/data }
+            - { name: secrets, mountPath: /etc/kafka/secrets, readOnly: true }
+      volumes: [{ name: secrets, secret: { secretName: kafka, defaultMode: 0440 } }]
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 10Gi } } }

@@ -1,0 +1,168 @@
+/**
+ * Kafka's keys for cluster membership. `controller.quorum.voters` becomes the list of peers, and the controller listener becomes the
+ * peer port, with at least the protection that the listener has in Kafka. A topology that this broker does not have is rejected:
+ * ignoring it would start each node as a cluster of its own.
+ */
+import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
+import { parseJaas, parseJaasFile } from "@chronik-effect/core/config/Jaas.ts"
+import { type ListenerKey, parseListenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
+import { usesSasl, usesTls } from "@chronik-effect/server/config/Listeners.ts"
+import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
+import * as Result from "effect/Result"
+import { usage } from "../CliFailure.ts"
+import {
+  byName,
+  controllerListener,
+  interBrokerListener,
+  type KafkaListener,
+  listenersIn,
+  listOf,
+  type Properties
+} from "./KafkaListeners.ts"
+import { LOOPBACK, secretOfPassword } from "./PeerChecks.ts"
+import type { KafkaProperty } from "./ServerProperties.ts"
+import { readAddress, readPeers } from "./Setting.ts"
+import { attempt, type Settling } from "./Settling.ts"
+
+const VOTERS = "controller.quorum.voters"
+const BOOTSTRAP = "controller.quorum.bootstrap.servers"
+const HOST_CHECK = "ssl.endpoint.identification.algorithm"
+const JAAS_KEY = "sasl.jaas.config"
+const PEER_PROTOCOL = "security.inter.broker.protocol"
+const LIST_VOTERS = `list every node in ${VOTERS}, as in 1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093`
+
+/** Read here, and not passed on as broker configs. */
+export const MEMBERSHIP_KEYS: ReadonlySet<string> = new Set([
+  VOTERS,
+  BOOTSTRAP,
+  "controller.quorum.auto.join.enable",
+  "process.roles",
+  "zookeeper.connect"
+])
+
+function checkRoles(properties: Properties): void {
+  const roles = new Set(listOf(properties, "process.roles"))
+  if (roles.size === 0 || (roles.size === 2 && roles.has("broker") && roles.has("controller"))) return
+  const { where, value } = properties.get("process.roles")!
+  throw usage(
+    `${where} is "${value}", but every node is both broker and controller here: write broker,controller, remove the dedicated controllers, and ${LIST_VOTERS}.`
+  )
+}
+
+/** Without voters, only a node that names nothing but itself may start. */
+function checkAlone(properties: Properties): void {
+  const zookeeper = properties.get("zookeeper.connect")
+  if (zookeeper !== undefined) {
+    throw usage(
+      `${zookeeper.where} names ZooKeeper, through which nodes do not find each other here. For a single broker, remove it. For a cluster, add a controller listener and ${LIST_VOTERS}.`
+    )
+  }
+  const servers = properties.get(BOOTSTRAP)
+  if (servers === undefined) return
+  const own = controllerListener(properties)
+  const ownHosts = [own?.host, ...listenersIn(properties, "advertised.listeners").map(({ host }) => host)]
+  const isSelf = (server: string) => {
+    const { host, port } = readAddress(server.replace(/^\w+:\/\//, ""), servers.where)
+    return port === own?.port && (LOOPBACK.test(host) || ownHosts.includes(host))
+  }
+  const listed = listOf(properties, BOOTSTRAP)
+  if (listed.length === 1 && isSelf(listed[0]!)) return
+  throw usage(`${servers.where} names other controllers, and a dynamic quorum is not supported: ${LIST_VOTERS}.`)
+}
+
+function applyVoters(voters: KafkaProperty, properties: Properties, settling: Settling): void {
+  const { draft, origins } = settling
+  const peers = readPeers(voters.value.replace(/,\s*$/, ""), voters.where)
+  const { nodeId = defaultNodeConfig.nodeId } = draft
+  if (!peers.some(({ node }) => node === nodeId)) {
+    throw usage(`${voters.where} does not list this node, whose node.id is ${nodeId}: ${LIST_VOTERS}.`)
+  }
+  // A single node needs no peer port.
+  if (peers.length === 1) return
+  const listener = controllerListener(properties)
+  if (listener === undefined) {
+    throw usage(
+      `${voters.where} needs a controller listener: name it in controller.listener.names, in listeners (CONTROLLER://:9093), and with a valid protocol in listener.security.protocol.map.`
+    )
+  }
+  draft.peers = peers
+  draft.peerHost = listener.host === "" ? "0.0.0.0" : listener.host
+  draft.peerPort ??= listener.port
+  origins.set("peer", voters.origin)
+  if (!origins.has("peer-port")) origins.set("peer-port", properties.get("listeners")!.origin)
+  protectPeerPort(listener, properties, settling)
+}
+
+/** The password with which Kafka's nodes log in on this listener: from its JAAS keys, else from its section of the JAAS file. */
+function nodePassword({ name }: KafkaListener, properties: Properties, { surroundings }: Settling) {
+  const dotted = (text: string) => text.toLowerCase().replace(/[_-]/g, ".")
+  const isOwn = (key: ListenerKey | undefined) => key?.key === JAAS_KEY && dotted(key.listener) === dotted(name)
+  const keys = [...properties.keys()].filter((key) => isOwn(parseListenerKey(key))).sort()
+  // A key or a file that cannot be read has no password. `checkListeners` reports why.
+  const modulesOf = (key: string) => Result.getOrElse(parseJaas(properties.get(key)?.value ?? ""), () => [])
+  const path = properties.get(JAAS_FILE)?.value
+  const file =
+    path === undefined ? undefined : Result.getOrUndefined(Result.flatMap(surroundings.readText(path), parseJaasFile))
+  const section = file?.get(`${name.toLowerCase()}.KafkaServer`) ?? file?.get("KafkaServer") ?? []
+  return [...keys.flatMap(modulesOf), ...section, ...modulesOf(JAAS_KEY)]
+    .map(({ options }) => options.get("password"))
+    .find((password) => password && !/\$\{.*\}/.test(password))
+}
+
+/** The peer port carries what Kafka's controller listener and its inter-broker listener carry. */
+function protectPeerPort(controller: KafkaListener, properties: Properties, settling: Settling): void {
+  const { draft, origins } = settling
+  const interBroker = interBrokerListener(properties) ?? controller
+  if (usesTls(controller.protocol) || usesTls(interBroker.protocol)) {
+    draft.broker.set(PEER_PROTOCOL, "SSL")
+    origins.set(PEER_PROTOCOL, properties.get("listeners")!.origin)
+  }
+  if (draft.clusterSecretFile !== undefined) return
+  const withLogin = [controller, interBroker].find(({ protocol }) => usesSasl(protocol))
+  if (withLogin === undefined) {
+    draft.peersWithoutSecret = true
+    return
+  }
+  const password = nodePassword(withLogin, properties, settling)
+  if (password === undefined) {
+    throw usage(
+      `The nodes use the ${withLogin.protocol} listener ${withLogin.name}, but its JAAS config has no password="…" for them: add the same one on all nodes, or give them the same --cluster-secret-file.`
+    )
+  }
+  draft.clusterSecret = secretOfPassword(password)
+  origins.set("cluster-secret-file", "the nodes' JAAS password")
+}
+
+/** With `--peer` the operator configures the peer port. It must not end up weaker than the controller listener. */
+function checkOwnPeerPort({ name, protocol }: KafkaListener, { draft, problems }: Settling): void {
+  const subject = `The controller listener ${name} uses ${protocol}, but the peer port of --peer`
+  if (usesTls(protocol) && draft.broker.get(PEER_PROTOCOL)?.endsWith("SSL") !== true) {
+    problems.push(`${subject} has no TLS: set ${PEER_PROTOCOL}=SSL on all nodes, or remove that listener.`)
+  }
+  if (protocol !== "PLAINTEXT" && draft.clusterSecretFile === undefined) {
+    problems.push(`${subject} has no secret: give all nodes the same --cluster-secret-file, or remove that listener.`)
+  }
+}
+
+/** A placeholder that cannot be resolved stays as it is, and fails the start where the value is read. */
+function resolved(given: ReadonlyArray<KafkaProperty>, { surroundings }: Settling): Properties {
+  const values = new Map(given.map(({ name, value }) => [name, value]))
+  const resolve = ({ name, value }: KafkaProperty) =>
+    Result.getOrElse(resolvePlaceholders(name, value, values, surroundings), () => value)
+  return byName(given.map((property) => ({ ...property, value: resolve(property) })))
+}
+
+/** Runs after all other sources have been read, because `--peer` overrides Kafka's topology. */
+export function applyKafkaCluster(given: ReadonlyArray<KafkaProperty>, settling: Settling): void {
+  const properties = resolved(given, settling)
+  const voters = properties.get(VOTERS)
+  const controller = controllerListener(properties)
+  if (settling.draft.peers === undefined) {
+    attempt(settling, () => checkRoles(properties))
+    attempt(settling, () => (voters === undefined ? checkAlone(properties) : applyVoters(voters, properties, settling)))
+    // Kafka's default. It holds only for a controller listener with TLS: the certificates of other listeners may name other hosts.
+    const checksNames = usesTls(controller?.protocol ?? "PLAINTEXT") && !given.some(({ name }) => name === HOST_CHECK)
+    if (checksNames && !settling.draft.broker.has(HOST_CHECK)) settling.draft.broker.set(HOST_CHECK, "https")
+  } else if (controller !== undefined) checkOwnPeerPort(controller, settling)
+}

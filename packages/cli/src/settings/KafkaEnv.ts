@@ -1,0 +1,166 @@
+/**
+ * `--kafka-env`: the variables of the Apache, Confluent and Bitnami images of Kafka as Kafka's properties.
+ *
+ * This module only translates. `ServerProperties.ts` and `KafkaCluster.ts` decide whether a property is obeyed, harmless or rejected.
+ */
+import { JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
+import { bitnamiPaths, bitnamiProperties, isBitnami, isBitnamiVariable } from "./BitnamiVariables.ts"
+import { isKafkaName } from "./BrokerSettings.ts"
+import { exists, given, readFile, type SourceInput } from "./Environment.ts"
+import { ImageVariables, propertyOf } from "./ImageVariables.ts"
+import { MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
+import { byName, type Properties } from "./KafkaListeners.ts"
+import { parseProperties } from "./Properties.ts"
+import type { KafkaProperty } from "./ServerProperties.ts"
+import { attempt, type Settling } from "./Settling.ts"
+
+/** Read by the images' start scripts; they name no property. */
+const SCRIPT_VARIABLE =
+  /^KAFKA_(OPTS|SSL_\w+_(FILENAME|CREDENTIALS)|TLS_\w+|CERTIFICATE_PASSWORD(_FILE)?|(CLIENT|INTER_BROKER|CONTROLLER|BROKER)_(USERS?|PASSWORDS?)(_FILE)?|INITIAL_CONTROLLERS|MOUNTED_CONF_DIR|\w+_COMMAND)$/
+/** For the JVM, its logging, the formatting of Kafka's storage, or the client tools inside the image. */
+const HARMLESS_VARIABLE =
+  /^KAFKA_(VERSION|HOME|\w+_OPTS|JMX_\w+|(TOOLS_)?LOG4J_\w+|(KRAFT_)?CLUSTER_ID|ENABLE_KRAFT|LISTENER_NAME_\w+_(FILENAME|CREDENTIALS)|SKIP_KRAFT_STORAGE_INIT|CLIENT_(LISTENER(_NAME)?|SASL_MECHANISM))$/
+/** Only clients have these. */
+const CLIENT_KEY =
+  /^(bootstrap\.servers?|brokers?(\.list)?|url|topics?|(group|client)\.id|security\.protocol|sasl\.mechanisms?|(sasl\.)?(username|user|password)|ssl\.(ca|certificate|key)\.location)$/
+/** Clients and applications use these names too, so they are no sign of a broker's configuration. */
+const SHARED_KEY =
+  /^(ssl\.(?!client\.auth|principal)|sasl\.(?!enabled|mechanism\.)|request\.timeout|connections\.max\.idle|compression\.|fetch\.max|socket\.|metrics?\.|message\.max|num\.partitions|config\.providers|zookeeper\.)/
+const SECURITY_OPTION = /^(java\.security\.(?!egd$)|javax\.net\.ssl\.|jdk\.(tls|certpath)\.)/
+const MOUNTS = "/proc/self/mounts"
+const SECRETS = "/etc/kafka/secrets"
+
+/** `_` is a dot, `__` an underscore and `___` a hyphen. */
+const keyOf = (variable: string): string =>
+  variable
+    .replace(/^KAFKA_(CFG_)?/, "")
+    .toLowerCase()
+    .replace(/_{1,3}/g, (run) => "._-"[run.length - 1]!)
+
+/** The images write the value into a properties file, so backslash escapes apply. A plain line break stays one. */
+const unescaped = (text: string): string =>
+  parseProperties(`x=${text.trim().replace(/(?<!\\)\r?\n/g, "\\n")}`)[0]!.value
+
+/** The variables that name a property. Uses all of them up. */
+function directProperties(variables: ImageVariables, { problems }: Settling): ReadonlyArray<KafkaProperty> {
+  const found = new Map<string, KafkaProperty>()
+  for (const variable of [...variables.unused]) {
+    if (SCRIPT_VARIABLE.test(variable) || HARMLESS_VARIABLE.test(variable)) continue
+    const property = propertyOf(variable, keyOf(variable), unescaped(variables.take(variable) ?? ""))
+    if (CLIENT_KEY.test(property.name)) continue
+    const twin = found.get(property.name)
+    if (twin !== undefined && twin.value !== property.value) {
+      problems.push(`The variables ${twin.origin} and ${variable} give ${property.name} different values: remove one.`)
+    }
+    found.set(property.name, property)
+  }
+  return [...found.values()]
+}
+
+/** Apache and Confluent: stores and their passwords are files in one directory. */
+function* secretsProperties(variables: ImageVariables, own: Properties): Generator<KafkaProperty> {
+  // The images apply these variables only to a listener whose name ends with SSL. For other names they serve as defaults here.
+  const overrides = own.get("advertised.listeners")?.value.includes("SSL://") === true
+  for (const [variable, name] of [
+    ["KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location"],
+    ["KAFKA_SSL_TRUSTSTORE_FILENAME", "ssl.truststore.location"],
+    ["KAFKA_SSL_KEY_CREDENTIALS", "ssl.key.password"],
+    ["KAFKA_SSL_KEYSTORE_CREDENTIALS", "ssl.keystore.password"],
+    ["KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "ssl.truststore.password"]
+  ] as const) {
+    const file = variables.take(variable)
+    if (file === undefined || (own.has(name) && !overrides)) continue
+    const path = file.startsWith("/") ? file : `${SECRETS}/${file}`
+    yield propertyOf(variable, name, name.endsWith(".location") ? path : variables.read(path, variable))
+  }
+}
+
+/** Apache and Confluent: without `listeners`, the advertised ports are bound on every interface. */
+function defaultListeners(own: Properties): ReadonlyArray<KafkaProperty> {
+  const advertised = own.get("advertised.listeners")
+  if (advertised === undefined || own.has("listeners")) return []
+  if (!advertised.origin.startsWith("KAFKA_") || isBitnamiVariable(advertised.origin)) return []
+  return [{ ...advertised, name: "listeners", value: advertised.value.replace(/:\/\/[^,]*:/g, "://0.0.0.0:") }]
+}
+
+/** Of the JVM's options the JAAS file is obeyed, and other security options are rejected. */
+function* jvmProperties(variables: ImageVariables, { problems }: Settling): Generator<KafkaProperty> {
+  for (const variable of ["JAVA_TOOL_OPTIONS", "EXTRA_ARGS", "KAFKA_OPTS"]) {
+    const options = (given(variables.input.env, variable) ?? "").matchAll(/-D([\w.]+)(?:=+["']?([^\s"']*))?/g)
+    for (const [, name = "", value = ""] of options) {
+      if (name === JAAS_FILE) {
+        variables.take(variable)
+        yield propertyOf(variable, name, value)
+      } else if (SECURITY_OPTION.test(name)) {
+        problems.push(
+          `The variable ${variable} sets ${name}, which needs a JVM: remove it and use the ssl.* and sasl.* configs.`
+        )
+      }
+    }
+  }
+}
+
+/** The `server.properties` that one of the images would find mounted. */
+export const mountedProperties = (input: SourceInput): string | undefined =>
+  ["/mnt/shared/config/server.properties", ...bitnamiPaths(new ImageVariables(input), "server.properties")].find(
+    (path) => exists(path, input)
+  )
+
+/** The properties of `file` and of the variables; a later one wins. */
+export function withKafkaEnv(
+  file: ReadonlyArray<KafkaProperty>,
+  input: SourceInput,
+  settling: Settling
+): ReadonlyArray<KafkaProperty> {
+  const variables = new ImageVariables(input)
+  const properties = [...file, ...directProperties(variables, settling), ...jvmProperties(variables, settling)]
+  const own = byName(properties)
+  properties.push(...defaultListeners(own))
+  attempt(settling, () => properties.push(...secretsProperties(variables, own)))
+  if (isBitnami(input.env)) {
+    attempt(settling, () => properties.unshift(...bitnamiProperties(variables, byName(properties))))
+  }
+  variables.take("KAFKA_MOUNTED_CONF_DIR")
+  const others = ["CLUSTER_ID", "BROKER_ID_COMMAND"].filter((name) => given(input.env, name) !== undefined)
+  const unused = [...others, ...variables.unused]
+  const commands = unused.filter((name) => name.endsWith("_COMMAND"))
+  for (const name of commands) {
+    settling.problems.push(`The variable ${name} holds a shell command, which is not run: set the value itself.`)
+  }
+  if (unused.length > commands.length)
+    settling.warnings.push(`These variables have no effect here: ${unused.join(", ")}.`)
+  return properties
+}
+
+/** The data must be on the volume that a compose file mounts, and Bitnami's image has it elsewhere than the others. */
+function imageDataDir(input: SourceInput): string {
+  const mounts = exists(MOUNTS, input) ? readFile(MOUNTS, input, "mount") : ""
+  return /^\S+ \/bitnami(\/kafka(\/data)?)? /m.test(mounts) ? "/bitnami/kafka/data" : "/var/lib/kafka/data"
+}
+
+/** The images' defaults: their data directory and, without listeners, every interface, advertised as localhost. */
+export function applyImageDefaults(input: SourceInput, { draft, origins }: Settling): void {
+  if (draft.dataDir === undefined) {
+    draft.dataDir = imageDataDir(input)
+    origins.set("data-dir", "--kafka-env")
+  }
+  if (draft.host !== undefined || draft.listeners !== undefined || draft.broker.has("listeners")) return
+  draft.host = "0.0.0.0"
+  origins.set("host", "--kafka-env")
+  if (draft.advertised !== undefined || draft.peers !== undefined) return
+  draft.advertised = { host: "localhost" }
+  origins.set("advertised-addr", "--kafka-env")
+}
+
+/** Without `--kafka-env`: names the variables that can only be meant for a broker. */
+export function warnOfKafkaEnv(input: SourceInput, { warnings }: Settling): void {
+  const isForBrokers = (key: string) =>
+    (isKafkaName(key) || MEMBERSHIP_KEYS.has(key) || key.startsWith("listener.name.")) && !SHARED_KEY.test(key)
+  const names = [...new ImageVariables(input).unused].filter(
+    (name) => isBitnamiVariable(name) || isForBrokers(keyOf(name))
+  )
+  if (names.length === 0) return
+  warnings.push(
+    `These broker settings in the environment are ignored: ${names.join(", ")}. Add --kafka-env to apply them.`
+  )
+}

@@ -1,0 +1,70 @@
+/**
+ * Runs the commands of the Dockerfile's last stage without a container engine: in a clean folder that stands for the image's root, with
+ * the packed package in place of the build stage's result. Ports are free ones, and the user is the one that runs this check.
+ */
+import { deepStrictEqual, match, rejects } from "node:assert"
+import { execFile, spawn } from "node:child_process"
+import { once } from "node:events"
+import { copyFileSync, existsSync, mkdirSync, readFileSync } from "node:fs"
+import { basename, delimiter, dirname, join } from "node:path"
+import { createInterface } from "node:readline"
+import { promisify } from "node:util"
+import { freePort } from "../support/Ports.ts"
+import { environment, REPOSITORY } from "./Ground.ts"
+
+const execute = promisify(execFile)
+
+/** The arguments of each instruction of this name in the last stage. */
+function instructions(name: string): ReadonlyArray<string> {
+  const text = readFileSync(join(REPOSITORY, "Dockerfile"), "utf8").replaceAll("\\\n", " ")
+  const lines = text.slice(text.lastIndexOf("\nFROM ")).split("\n")
+  return lines.filter((line) => line.startsWith(`${name} `)).map((line) => line.slice(name.length + 1))
+}
+
+/** An instruction's command in exec form. */
+const commandOf = (name: string): [string, ...Array<string>] => JSON.parse(/\[.*\]$/.exec(instructions(name)[0]!)![0])
+
+async function build(root: string, packed: string): Promise<NodeJS.ProcessEnv> {
+  const [user] = instructions("USER")
+  match(user!, /^[1-9]\d*:\d+$/, "a numeric user that is not root")
+  const target = join(root, instructions("COPY")[0]!.split(" ").at(-1)!)
+  mkdirSync(target, { recursive: true })
+  copyFileSync(packed, join(target, basename(packed)))
+  const base = environment([join(root, "usr/local/bin"), dirname(process.execPath)].join(delimiter))
+  for (const command of instructions("RUN")) {
+    const local = command.replace(/ \//g, ` ${root}/`).replace(user!, `${process.getuid!()}:${process.getgid!()}`)
+    await execute("sh", ["-c", local], { cwd: root, env: base })
+  }
+  const variables = instructions("ENV").flatMap((line) => line.split(" ").map((pair) => pair.split("=")))
+  return { PATH: base.PATH, ...Object.fromEntries(variables) }
+}
+
+export async function runImage(root: string, packed: string): Promise<void> {
+  const image = await build(root, packed)
+  const [volume] = instructions("VOLUME")
+  const [program, ...args] = commandOf("ENTRYPOINT")
+  const printed = await execute(program, ["config", "print", "--json", ...args.slice(1)], { cwd: root, env: image })
+  deepStrictEqual(JSON.parse(printed.stdout)[0], { name: "data-dir", value: volume, from: "--kafka-env" })
+
+  const bootstrap = `127.0.0.1:${await freePort()}`
+  const env = {
+    ...image,
+    CHRONIK_ADMIN_PORT: String(await freePort()),
+    KAFKA_LISTENERS: `PLAINTEXT://${bootstrap}`,
+    KAFKA_LOG_DIRS: join(root, volume!)
+  }
+  const [probe, ...probeArgs] = commandOf("HEALTHCHECK")
+  const checkHealth = () => execute(probe, probeArgs, { cwd: root, env })
+  const broker = spawn(program, args, { cwd: root, env, stdio: ["ignore", "pipe", "inherit"] })
+  const ended = once(broker, "exit")
+  try {
+    for await (const line of createInterface(broker.stdout)) if (JSON.parse(line).message === "ready") break
+    await checkHealth()
+    await execute(program, ["topic", "create", "orders", "-b", bootstrap], { cwd: root, env })
+    deepStrictEqual(existsSync(join(root, volume!, "node.json")), true, "the data is on the volume")
+  } finally {
+    broker.kill("SIGTERM")
+  }
+  deepStrictEqual((await ended)[0], 0, "the exit code of a graceful shutdown")
+  await rejects(checkHealth(), { code: 1 }, "a stopped broker is unhealthy")
+}
