@@ -186,7 +186,9 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
       this.#drop(topic.topicId, partition.partition, addedAt - 1)
       hosted = this.#open(topic, partition)
     }
-    if (hosted !== before && mayExist && partition.adding.includes(node)) {
+    // A reset makes a node the leader without making it a learner first.
+    const isAdded = partition.adding.includes(node) || (partition.unclean && partition.leader === node)
+    if (hosted !== before && mayExist && isAdded) {
       this.#since.set(key, this.#image.offset)
       this.#ports.began(hosted, this.#image.offset)
     }
