@@ -1,6 +1,7 @@
-import { createServer } from "node:net"
+import { once } from "node:events"
+import { connect, createServer } from "node:net"
 import { Clock, Context, Deferred, Effect, Exit, Layer, Logger, Scope } from "effect"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, vi } from "vitest"
 import type { PeerLane, PeerLanes } from "../../../core/src/peer/PeerMessage.ts"
 import { Fibers } from "../../src/observe/Fibers.ts"
 import * as PeerLinks from "../../src/peer/PeerLinks.ts"
@@ -133,6 +134,29 @@ const frameOf = (data: Uint8Array): PeerLanes["replica"] => ({
 })
 
 describe("peers", () => {
+  it("closes a connection that keeps sending and never authenticates", async () => {
+    const sweeps: Array<() => void> = []
+    const real = await Effect.runPromise(Effect.clockWith(Effect.succeed))
+    const sleep = () => Effect.callback<void>((resume) => void sweeps.push(() => resume(Effect.void)))
+    const node = await TestNode.start(1, { secret: "s", clock: Object.create(real, { sleep: { value: sleep } }) })
+    await withNodes([node], async () => {
+      const socket = connect(node.peers.port, "127.0.0.1")
+        .on("error", () => {})
+        .resume()
+      await once(socket, "connect")
+      // The length of a frame, and then a byte of it before each sweep.
+      socket.write(Uint8Array.of(0, 0, 15, 0))
+      await vi.waitFor(
+        () => {
+          sweeps.pop()?.()
+          if (!socket.destroyed) socket.write(Uint8Array.of(0))
+          expect(socket.destroyed).toBe(true)
+        },
+        { timeout: 4_000 }
+      )
+    })
+  })
+
   it("carries every lane, whole and in order", async () => {
     const [one, two] = [await TestNode.start(1), await TestNode.start(2)]
     await withNodes([one, two], async () => {
