@@ -72,6 +72,8 @@ export class SimulatedDisk {
   readonly service: Disk["Service"]
   /** Asked before each operation; a code refuses it. `ESHORT` on a write leaves its first half. */
   refuse: (operation: DiskOperation, path: string) => string | undefined = () => undefined
+  /** Asked before a file grows; false refuses that with `ENOSPC`. */
+  mayGrow: (bytes: number) => boolean = () => true
   /** Boundaries passed: changes of bytes and names, syncs begun, syncs ended. */
   operations = 0
   /** Called at each boundary; may call `crash`. */
@@ -104,6 +106,13 @@ export class SimulatedDisk {
 
   get alive(): boolean {
     return !this.#dead
+  }
+
+  /** Of all files that have a name. */
+  get usedBytes(): number {
+    const bytesOf = (node: Inode | Directory): number =>
+      node instanceof Directory ? [...node.now.values()].reduce((sum, child) => sum + bytesOf(child), 0) : node.now.size
+    return bytesOf(this.#root)
   }
 
   /** The disk as the next start finds it. This one refuses everything from now on. */
@@ -152,6 +161,8 @@ export class SimulatedDisk {
       this.#change(inode, { _tag: "Write", position, bytes: bytes.slice(0, bytes.length >> 1) })
     }
     if (code !== undefined) throw this.#error(operation, path, code)
+    const growth = position + bytes.length - inode.now.size
+    if (growth > 0 && !this.mayGrow(growth)) throw this.#error(operation, path, "ENOSPC")
     this.#change(inode, { _tag: "Write", position, bytes })
     this.onWrite(path, position, bytes)
     this.#passed(operation, path)

@@ -3,7 +3,7 @@
  * be; writing and reading go on; and at the end all nodes hold the same.
  *
  * In each round a fault strikes (`cluster/Faults`): kill -9, a lost disk, a node that sleeps and wakes as a leader of long ago, a stop in
- * order, cut and slow links, sometimes two at once. `cluster/Writer` measures the silence of each partition and checks each answer;
+ * order, a full or stalled disk, cut and slow links, sometimes two at once. `cluster/Writer` measures the silence of each partition and checks each answer;
  * `cluster/Clients` are producers and consumer groups as users run them, `cluster/Bank` books in transactions what they have written. When all is over and every replica in sync, the nodes are
  * killed, and `cluster/Disks` compares what they left, byte for byte.
  *
@@ -19,6 +19,7 @@ import { compareDisks } from "./cluster/Disks.ts"
 import { drawFaults, FAULTS, type Fault, type FaultName } from "./cluster/Faults.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
 import { heldByAll } from "./cluster/Produced.ts"
+import { FAULTY_NODE, STALL_MS } from "./cluster/SickDisks.ts"
 import { Silences } from "./cluster/Silences.ts"
 import { verify } from "./cluster/Verify.ts"
 import type { Writer } from "./cluster/Writer.ts"
@@ -203,7 +204,9 @@ const settled = async (nodes: Nodes, writers: ReadonlyArray<Writer>, clients: Cl
 }
 
 export const clusterRounds = async (options: ClusterOptions): Promise<ClusterReport> => {
-  const nodes = await Nodes.make({ links: true, args: BROKER.flatMap((setting) => ["--set", setting]) })
+  const stall = options.faults.includes("stalledDisk") ? [`disk.stall.timeout.ms=${STALL_MS}`] : []
+  const args = [...BROKER, ...stall].flatMap((setting) => ["--set", setting])
+  const nodes = await Nodes.make({ links: true, args, entry: FAULTY_NODE })
   const stopped = new AbortController()
   let hunt: Hunt | undefined
   let running: Promise<unknown> = Promise.resolve()

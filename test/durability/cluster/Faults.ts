@@ -4,6 +4,7 @@
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { NODES, type Nodes } from "./Nodes.ts"
 import { restore } from "./Restore.ts"
+import { fillDisk, freeDisk, setDisk, stallDisk } from "./SickDisks.ts"
 
 export interface Fault {
   readonly kind: string
@@ -15,6 +16,8 @@ export interface Fault {
   readonly standsMs: number
   /** A disk is gone: the next fault waits until everything is copied again. */
   readonly wipes: boolean
+  /** It needs the other nodes, so no second fault comes with it. */
+  readonly isAlone?: true
   readonly strike: () => Promise<void>
   readonly end: () => Promise<void>
 }
@@ -134,7 +137,27 @@ const slowLinks: Make = (nodes, node, random, limits) => {
   }
 }
 
-const MAKERS = { kill, wipe, sleep, stop, isolate, cutLink, slowLinks, restore }
+const fullDisk: Make = (nodes, node, random, limits) => ({
+  kind: "disk full",
+  text: `the disk of ${name(node)} is full`,
+  standsMs: stands(random, limits),
+  wipes: false,
+  isAlone: true,
+  strike: () => fillDisk(nodes, node),
+  end: () => freeDisk(nodes, node)
+})
+
+const stalledDisk: Make = (nodes, node, random, limits) => ({
+  kind: "disk stalled",
+  text: `no fsync of ${name(node)} returns`,
+  standsMs: stands(random, limits),
+  wipes: false,
+  strike: () => stallDisk(nodes.processes[node]!),
+  end: () => setDisk(nodes.processes[node]!, "healthy"),
+  isAlone: true
+})
+
+const MAKERS = { kill, wipe, sleep, stop, isolate, cutLink, slowLinks, restore, fullDisk, stalledDisk }
 export type FaultName = keyof typeof MAKERS
 export const FAULTS = Object.keys(MAKERS) as ReadonlyArray<FaultName>
 
@@ -156,5 +179,5 @@ export const drawFaults = (
   const next = (node + 1 + random.below(NODES - 1)) % NODES
   const second = makeFault(names[random.below(names.length)]!, nodes, next, random, limits)
   // A disk may be lost, not two, and not while the others cannot copy.
-  return first.wipes || second.wipes ? [first] : [first, second]
+  return [first, second].some(({ wipes, isAlone }) => wipes || isAlone) ? [first] : [first, second]
 }

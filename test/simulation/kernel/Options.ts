@@ -149,6 +149,9 @@ export interface Options {
   readonly brokenDiskWeight: number
   readonly clientLinkWeight: number
   readonly clockSetWeight: number
+  /** The disk of one node stays full, or stalled, while the other faults heal. */
+  readonly fillsDisk: boolean
+  readonly stallsDisk: boolean
   /** Disks replaced in one run; `Faults` keeps it within what the quorums survive. */
   readonly wipesMax: number
   /** An operator polls `cluster status`, and stops a node when it is healthy. Only on the server's layers. */
@@ -373,6 +376,8 @@ const drawFaults = (from: Sources) => {
     brokenDiskWeight: weight("brokenDiskWeight", ["storage"], 0.4),
     clientLinkWeight: weight("clientLinkWeight", ["partitions"], 0.5),
     clockSetWeight: weight("clockSetWeight", ["crashes"], 0.3),
+    fillsDisk: from.chance("fillsDisk", 0.12),
+    stallsDisk: from.chance("stallsDisk", 0.12),
     wipesMax: from.between("wipesMax", 0, 2),
     pollsStatus: from.chance("pollsStatus", 0.4),
     wipesInMove: from.chance("wipesInMove", 0.25),

@@ -25,6 +25,8 @@ const SCENE_WORLD = new URL("../server/scenes/all.ts", import.meta.url).pathname
 const CHUNK = 25
 /** A mutation that needs these says so: they take the place of other faults, and make a run longer. */
 const UNLESS_ASKED = [
+  "fillsDisk=false",
+  "stallsDisk=false",
   "damageEveryMs=0",
   "pollsStatus=false",
   "wipesInMove=false",

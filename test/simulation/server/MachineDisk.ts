@@ -40,6 +40,9 @@ export class MachineDisk implements FaultyDisk {
   readonly #random: Prng
   #times: DiskTimes
   #slowness = 1
+  #capacityBytes = Number.POSITIVE_INFINITY
+  /** While the disk is stalled: the syncs that have not returned. */
+  #stalled: Array<() => void> | undefined
   readonly #syncs = new Set<Sync>()
   #watcher: (record: DiskRecord) => void = () => {}
 
@@ -55,6 +58,11 @@ export class MachineDisk implements FaultyDisk {
     disk.nowMicros = () => process.nowMicros()
     disk.onWrite = (_path, position, bytes) => this.#kernel.mix(crc32(bytes) ^ position)
     disk.refuse = (operation) => this.#refuse(operation)
+    disk.mayGrow = (bytes) => {
+      const fits = this.#capacityBytes === Number.POSITIVE_INFINITY || disk.usedBytes + bytes <= this.#capacityBytes
+      if (!fits) this.refused++
+      return fits
+    }
     disk.later = (operation, done) => {
       process.diskCalls++
       this.#begin(operation, () => {
@@ -78,8 +86,26 @@ export class MachineDisk implements FaultyDisk {
   #approach(sync: Sync): void {
     sync.timer = this.#kernel.at(sync.endsMs, sync.operation, () => {
       this.#syncs.delete(sync)
-      sync.over()
+      if (this.#stalled === undefined) sync.over()
+      else this.#stalled.push(sync.over)
     })
+  }
+
+  /** Until `cure` the disk holds no more than now. Unlike with the trouble `full`, files can be overwritten, and removing them makes room. */
+  fill(disk: SimulatedDisk): void {
+    this.#capacityBytes = disk.usedBytes
+  }
+
+  /** Until `cure` no sync returns. */
+  stall(): void {
+    this.#stalled ??= []
+  }
+
+  /** Ends `fill` and `stall`, which `calm` does not. */
+  cure(): void {
+    this.#capacityBytes = Number.POSITIVE_INFINITY
+    for (const over of this.#stalled ?? []) this.#kernel.after(0, "datasync", over)
+    this.#stalled = undefined
   }
 
   /** What is left of each sync under way becomes what `left` makes of it. */

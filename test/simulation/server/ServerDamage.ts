@@ -15,6 +15,7 @@ import { deleteFile, flipBit } from "./FileDamage.ts"
 import type { ServerCluster } from "./ServerCluster.ts"
 import type { ServerNode, Services } from "./ServerNode.ts"
 import { drawsDamage, imageAt } from "./ServerWiping.ts"
+import type { Sickness } from "./Sickness.ts"
 
 /** Longer than the delay of `provePlaced`. */
 const LOOK_MS = 60
@@ -34,13 +35,15 @@ const passesOf = (services: Context.Context<Services>): number => Context.getUns
 export class ServerDamage {
   readonly #cluster: ServerCluster
   readonly #faults: Faults
+  readonly #sickness: Sickness
   /** By partition: the log that was damaged last. */
   readonly #last = new Map<string, { readonly node: ServerNode; readonly hostedAt: number }>()
   readonly #harmed: Array<{ readonly node: number; readonly name: string }> = []
   /** By process: scrub passes when the faults had ended. */
   readonly #passes = new WeakMap<Context.Context<Services>, number>()
 
-  constructor(cluster: ServerCluster, faults: Faults) {
+  constructor(cluster: ServerCluster, faults: Faults, sickness: Sickness) {
+    this.#sickness = sickness
     this.#cluster = cluster
     this.#faults = faults
     cluster.excuses.push((node, sentence) => this.#explains(node, sentence))
@@ -104,6 +107,7 @@ export class ServerDamage {
       if (!isThere || partition.highWatermark < end || !this.#isWhole(node, partition)) return
       this.#last.set(nameOf(partition), { node, hostedAt: partition.store.hostedAt })
       this.#harmed.push({ node: node.node, name: nameOf(partition) })
+      this.#sickness.declare({ node: node.node, place: partition })
       // Recently written bytes are trusted because they are in the page cache. This damage is on the medium, so they have left it.
       file.verifiedFrom = file.verifiedTo = 0
       const position = random.below(size)

@@ -1,13 +1,19 @@
-/** What happens to real machines beyond what `kernel/Faults` does: disks that fill up or fail, clients' links, clocks set anew. */
+/** What happens to real machines beyond what `kernel/Faults` does: disks that fill up, stall or fail, clients' links, clocks set anew. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { exponential, uniform } from "../kernel/Draw.ts"
 import type { Faults } from "../kernel/Faults.ts"
 import type { DiskTrouble } from "./MachineDisk.ts"
 import type { ServerCluster } from "./ServerCluster.ts"
+import { diskProblemAt, Sickness } from "./Sickness.ts"
 
 const HOUR_MS = 3_600_000
+/** `disk.stall.timeout.ms` in runs that stall a disk. Slow disks exceed it too, which adds nodes that are sick for a moment. */
+export const STALL_MS = 600
+/** Otherwise a sick disk outlasts the other faults. */
+const CURED_EARLY_CHANCE = 0.3
 
 export class ServerFaults {
+  readonly sickness = new Sickness()
   readonly #cluster: ServerCluster
   readonly #faults: Faults
 
@@ -22,6 +28,33 @@ export class ServerFaults {
     this.#schedule("brokenDisk", brokenDiskWeight, (random) => this.#disk(random, "broken"))
     this.#schedule("clientLink", clientLinkWeight, (random) => this.#clientLink(random))
     this.#schedule("clockSet", clockSetWeight, (random) => this.#setClock(random))
+  }
+
+  /** One node per run gets a disk that stays full or stalled. Call it once the cluster has formed. */
+  startSickness(): void {
+    const { kernel, nodes } = this.#cluster
+    const { fillsDisk, stallsDisk, safetyMs } = kernel.options
+    if (!fillsDisk && !stallsDisk) return
+    const random = kernel.stream("fault sickDisk")
+    const sick = random.pick(nodes)
+    const { node } = sick
+    const disk = this.#cluster.disk(node)
+    this.#faults.later(uniform(random, 0, safetyMs), () => {
+      if (fillsDisk) this.#faults.note("filledDisk", `disk of node ${node} stays full`)
+      if (fillsDisk) disk.fill(sick.disk)
+      if (stallsDisk) this.#faults.note("stalledDisk", `disk of node ${node} stalls`)
+      if (stallsDisk) disk.stall()
+      const cure = this.sickness.declare({
+        node,
+        detectMs: stallsDisk ? STALL_MS : 0,
+        isLatent: () => sick.services !== undefined && diskProblemAt(sick) === undefined,
+        cure: () => {
+          kernel.trace(-1, () => `disk of node ${node} is cured`)
+          disk.cure()
+        }
+      })
+      if (random.chance(CURED_EARLY_CHANCE)) this.#faults.later(uniform(random, 0, safetyMs), cure)
+    })
   }
 
   #schedule(name: string, weight: number, act: (random: Prng) => void): void {

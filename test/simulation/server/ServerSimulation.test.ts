@@ -15,7 +15,7 @@ interface KeptSeed extends Job {
 
 const FIRST_SEEDS = 8
 /** Faults that did not exist when the seeds were kept. */
-const ADDED_LATER = ["damageEveryMs=0", "lagsInMove=false"]
+const ADDED_LATER = ["damageEveryMs=0", "lagsInMove=false", "fillsDisk=false", "stallsDisk=false"]
 const FOUR_CALM = ["voters=4", "observers=0", "replicationFactor=3", "faultEveryMs=0", "bias=none", "safetyMs=500"]
 const SIMULATE = new URL("../simulate.ts", import.meta.url).pathname
 
@@ -81,5 +81,12 @@ describe("seeds", () => {
     const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, "removesNode=true", "removesDead=true"] })
     expect(coverage).toMatchObject({ "operator.a node is given up": 1, "operator.a node is taken in again": 1 })
   })
+  it.each(["fillsDisk", "stallsDisk"])(
+    "one passes with %s, and records are written while the node is sick",
+    (fault) => {
+      const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, ...ADDED_LATER, "minInSync=2", `${fault}=true`] })
+      expect(coverage["client.written beside a sick node"]).toBeGreaterThan(0)
+    }
+  )
   it.each(kept)("$seed passes: $why", ({ seed, sets }) => void pass({ seed, sets: [...ADDED_LATER, ...sets] }))
 })

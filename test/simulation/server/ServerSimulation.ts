@@ -2,7 +2,8 @@
  * One run of the server's own layers: a cluster, clients, faults and checkers from a seed and its options, as `Simulation.ts` runs
  * the machines alone.
  *
- * First the safety phase: faults act and clients work. Then everything heals, clients stop, and within `livenessMs` the nodes must
+ * First the safety phase: faults act and clients work. Then faults heal, and what a sick node leaves writable must be
+ * (`Sickness`). Then that node is cured too, clients stop, and within `livenessMs` the nodes must
  * have come to rest, logs byte-equal, with all that was acknowledged; and a stop in order must leave nothing behind.
  */
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
@@ -24,7 +25,7 @@ import { RecordHistory } from "./RecordHistory.ts"
 import { compareLogs, compareProducers, logOf, placesAt, restless } from "./ServerAtRest.ts"
 import { brokerOf, ServerCluster } from "./ServerCluster.ts"
 import { ServerDamage, scrubSettings } from "./ServerDamage.ts"
-import { ServerFaults } from "./ServerFaults.ts"
+import { ServerFaults, STALL_MS } from "./ServerFaults.ts"
 import type { Left } from "./ServerNode.ts"
 import { ServerRoles } from "./ServerRoles.ts"
 import { ServerWiping } from "./ServerWiping.ts"
@@ -83,6 +84,7 @@ class Run {
     this.#kernel = kernel
     const count = kernel.options.voters + kernel.options.observers
     const broker = new Map([...brokerOf(kernel.options, count), ...scrubSettings(kernel.options)])
+    if (kernel.options.stallsDisk) broker.set("disk.stall.timeout.ms", String(STALL_MS))
     const cluster = new ServerCluster(kernel, count, broker)
     this.#cluster = cluster
     const safety = new ElectionSafety()
@@ -103,7 +105,7 @@ class Run {
     })
     this.#serverFaults = new ServerFaults(cluster, this.#faults)
     this.#wiping = new ServerWiping(cluster, this.#faults, this.#roles)
-    this.#damage = new ServerDamage(cluster, this.#faults)
+    this.#damage = new ServerDamage(cluster, this.#faults, this.#serverFaults.sickness)
     this.#clients = new ClientWorld(cluster, new RecordHistory(), new OffsetHistory(), new BankHistory())
     const broken = (cause: unknown): void => {
       this.#broken = Cause.squash(cause as Cause.Cause<unknown>)
@@ -125,6 +127,7 @@ class Run {
     this.#wiping.start()
     this.#damage.start()
     this.#wiping.startLaggingMove(this.#clients)
+    if (this.#workload.topicsMade()) this.#serverFaults.startSickness()
     if (this.#workload.topicsMade()) this.#removal.start()
     this.#run(this.#kernel.nowMs() + this.#kernel.options.safetyMs)
     const endMs = this.#kernel.nowMs() + REMOVAL_MS
@@ -137,7 +140,11 @@ class Run {
     const { livenessMs } = this.#kernel.options
     this.#faults.heal()
     this.#kernel.trace(-1, () => "healed")
-    const deadline = this.#kernel.nowMs() + livenessMs + (this.#cluster.wiped ? TWIN_MS : 0)
+    const twinMs = this.#cluster.wiped ? TWIN_MS : 0
+    const { sickness } = this.#serverFaults
+    sickness.check(this.#clients, twinMs, (untilMs) => this.#run(untilMs))
+    sickness.cureAll()
+    const deadline = this.#kernel.nowMs() + livenessMs + twinMs
     this.#until(deadline, () => (this.#workload.topicsMade() ? undefined : "the topics cannot be made"))
     this.#workload.stop()
     this.#until(deadline, () => this.#removal.awaited ?? this.#damage.lacking())

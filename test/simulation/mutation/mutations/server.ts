@@ -1,6 +1,7 @@
 /** Bugs of the server's shells and of what stands between them and the machines: sought in runs of the server's own layers. */
 
 import type { Mutation } from "../Mutation.ts"
+import { DISK_MUTATIONS } from "./disks.ts"
 import { SERVER_MOVE_MUTATIONS } from "./moves.ts"
 import { STATUS_MUTATIONS } from "./status.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
@@ -308,6 +309,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [],
     scene: "a node whose removal a snapshot passes over begins anew"
   },
+  ...DISK_MUTATIONS,
   ...STATUS_MUTATIONS,
   ...SERVER_MOVE_MUTATIONS,
   ...TRANSACTION_MUTATIONS

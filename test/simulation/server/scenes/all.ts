@@ -1,6 +1,7 @@
 /** Every scene, and a world in which a seed is the number of one: so a planted bug is looked for where the scene is. */
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
 import { DAMAGE_SCENES } from "./damage.ts"
+import { DISK_SCENES } from "./disks.ts"
 import { EMPTY_DISK_SCENES } from "./emptyDisks.ts"
 import { FAILOVER_SCENES } from "./failovers.ts"
 import { FORMATION_SCENES } from "./formation.ts"
@@ -33,6 +34,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...FAILOVER_SCENES,
   ...SNAPSHOT_SCENES,
   ...EMPTY_DISK_SCENES,
+  ...DISK_SCENES,
   ...FORMATION_SCENES,
   ...FORMER_LIFE_SCENES,
   ...UNCLEAN_SCENES,
