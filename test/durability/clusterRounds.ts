@@ -17,6 +17,7 @@ import { CLIENTS_PARTITIONS, CLIENTS_TOPIC, Clients } from "./cluster/Clients.ts
 import { ask, described, makeTopic, makeWriters, statusOf, whole } from "./cluster/Cluster.ts"
 import { compareDisks } from "./cluster/Disks.ts"
 import { drawFaults, FAULTS, type Fault, type FaultName } from "./cluster/Faults.ts"
+import { TOPIC } from "./cluster/Moves.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
 import { heldByAll } from "./cluster/Produced.ts"
 import { FAULTY_NODE, STALL_MS } from "./cluster/SickDisks.ts"
@@ -24,7 +25,6 @@ import { Silences } from "./cluster/Silences.ts"
 import { verify } from "./cluster/Verify.ts"
 import type { Writer } from "./cluster/Writer.ts"
 
-const TOPIC = "replicated"
 /** Members that die are missed after a second; the groups' own topic has three replicas, as everything here. */
 const BROKER = ["group.min.session.timeout.ms=1000", `default.replication.factor=${NODES}`, "min.insync.replicas=2"]
 /** Between two records of a partition. */

@@ -2,6 +2,7 @@
  * What can happen to a node or to the network: struck, standing for a while, and over.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { laggingMove } from "./Moves.ts"
 import { NODES, type Nodes } from "./Nodes.ts"
 import { restore } from "./Restore.ts"
 import { fillDisk, freeDisk, setDisk, stallDisk } from "./SickDisks.ts"
@@ -157,7 +158,19 @@ const stalledDisk: Make = (nodes, node, random, limits) => ({
   isAlone: true
 })
 
-const MAKERS = { kill, wipe, sleep, stop, isolate, cutLink, slowLinks, restore, fullDisk, stalledDisk }
+const MAKERS = {
+  kill,
+  wipe,
+  sleep,
+  stop,
+  isolate,
+  cutLink,
+  slowLinks,
+  restore,
+  fullDisk,
+  stalledDisk,
+  move: laggingMove
+}
 export type FaultName = keyof typeof MAKERS
 export const FAULTS = Object.keys(MAKERS) as ReadonlyArray<FaultName>
 
