@@ -14,8 +14,10 @@ import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_S
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { logIn } from "@chronik-effect/server/client/kafka/ClientLogin.ts"
 import { type Connection, connect } from "@chronik-effect/server/client/kafka/Connection.ts"
+import { makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import { makeCertificates } from "@chronik-effect/server/network/Certificates.ts"
 import { startBroker } from "chronik-effect/testing"
-import { Effect, Exit, type Scope } from "effect"
+import { Effect, Exit, Result, type Scope } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
@@ -230,6 +232,28 @@ describe("each listener has its own", () => {
     ).toEqual(Exit.succeed([true, false]))
     await expect.poll(() => isServed("B"), { timeout: 10_000 }).toBe(true)
   })
+})
+
+it("gives the peer port the stores of the controller listener, else of the inter-broker listener", async () => {
+  const ofPeers = async (more: Record<string, string>) => {
+    const broker = Object.entries({
+      listeners: "SSL://:1,INSIDE://:2,CONTROLLER://:3",
+      "listener.security.protocol.map": "SSL:SSL,INSIDE:SSL,CONTROLLER:SSL",
+      "controller.listener.names": "CONTROLLER",
+      "ssl.keystore.location": path("a-broker.pem"),
+      "listener.name.inside.ssl.keystore.location": path("b-broker.pem"),
+      "listener.name.inside.ssl.endpoint.identification.algorithm": "https",
+      ...more
+    })
+    const config = Result.getOrThrow(makeNodeConfig({ broker: new Map(broker) }))
+    const { cert, anyName } = (await Effect.runPromise(makeCertificates(config, "required"))).asClient()
+    return [new X509Certificate(cert!).serialNumber, anyName]
+  }
+  const inside = { "inter.broker.listener.name": "INSIDE" }
+  const controller = { "listener.name.controller.ssl.keystore.location": path("b-narrow.pem") }
+  expect(await ofPeers({})).toEqual([serialOf("a-broker.pem"), true])
+  expect(await ofPeers(inside)).toEqual([serialOf("b-broker.pem"), false])
+  expect(await ofPeers({ ...inside, ...controller })).toEqual([serialOf("b-narrow.pem"), true])
 })
 
 it("renews a key store by AlterConfigs, rejects a bad one, and keeps the new one after a restart", async () => {
