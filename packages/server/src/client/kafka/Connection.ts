@@ -78,7 +78,7 @@ export class Connection {
   offered: ReadonlyMap<number, VersionBounds> = new Map()
   private readonly timeoutMs: number
   private readonly clock: Clock.Clock
-  private readonly pending: Array<Pending> = []
+  private readonly pending: Array<Pending | undefined> = []
   /** Requests answered already at the front of `pending`, so that taking one is not a shift of the whole array. */
   private head = 0
   private nextCorrelationId = 1
@@ -163,7 +163,8 @@ export class Connection {
       )
       return
     }
-    this.head++
+    // The callbacks refer to the request's bytes, which would stay in memory until the next splice.
+    this.pending[this.head++] = undefined
     if (this.head === this.pending.length) {
       this.pending.length = 0
       this.head = 0
@@ -181,7 +182,7 @@ export class Connection {
     const waiting = this.pending.splice(this.head)
     this.pending.length = 0
     this.head = 0
-    for (const entry of waiting) entry.failed(error)
+    for (const entry of waiting) entry!.failed(error)
     Deferred.doneUnsafe(this.busy, Effect.void)
   }
 
