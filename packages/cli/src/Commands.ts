@@ -4,6 +4,7 @@
  */
 import { acl } from "./AclCommands.ts"
 import type { Command, Flag } from "./args/Command.ts"
+import { backup, restore } from "./BackupCommands.ts"
 import { CLUSTER, JSON_OUTPUT, TIMEOUT } from "./ClientFlags.ts"
 import { cluster } from "./ClusterCommands.ts"
 import { insight } from "./InsightCommands.ts"
@@ -371,6 +372,8 @@ export const ROOT: Command = {
     consume,
     group,
     transaction,
+    backup,
+    restore,
     user,
     cert,
     config,

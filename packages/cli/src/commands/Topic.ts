@@ -15,12 +15,12 @@ import { readInt } from "../settings/Setting.ts"
 import { print, switched } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
-function optionalInt(parsed: Parsed, name: string, max: number, what: string): number | undefined {
+export function optionalInt(parsed: Parsed, name: string, max: number, what: string): number | undefined {
   const text = parsed.flags.get(name)?.[0]
   return text === undefined ? undefined : readInt(text, `--${name}`, 1, max, what)
 }
 
-function pairs(parsed: Parsed, name: string): ReadonlyMap<string, string> {
+export function pairs(parsed: Parsed, name: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>()
   for (const text of parsed.flags.get(name) ?? []) {
     const equals = text.indexOf("=")

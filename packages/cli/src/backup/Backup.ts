@@ -1,0 +1,216 @@
+/**
+ * Copies topics into a directory.
+ *
+ * The manifest fixes the offset ranges before any record is copied. The files are the only record of progress: a resumed backup keeps
+ * the valid batches of each file and fetches from the end of the last one.
+ */
+import { mkdirSync, readdirSync, rmSync } from "node:fs"
+import { dirname, join } from "node:path"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
+import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import type { ProduceTarget } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { lockDirectory } from "@chronik-effect/server/io/DirectoryLock.ts"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "../CliFailure.ts"
+import { planBackup } from "./BackupPlan.ts"
+import { type BatchFile, openBatchFile } from "./BatchFile.ts"
+import { CONCURRENCY, fetchBatches } from "./FetchBatches.ts"
+import { attempt, DIRECTORY_MODE, syncDirectory } from "./Files.ts"
+import {
+  fileOf,
+  hasPolicy,
+  MANIFEST,
+  type Manifest,
+  readManifest,
+  type SavedPartition,
+  writeManifest
+} from "./Manifest.ts"
+import type { Progress } from "./Progress.ts"
+
+const LOCK_FOLDER = "lock"
+/** What a directory may contain before it has a manifest. */
+const LEFTOVERS = [LOCK_FOLDER, `${MANIFEST}.tmp`, "lost+found"]
+/** How often the end of a compacted partition is moved to its current end. */
+const CATCH_UPS_MAX = 8
+
+export interface BackupOptions {
+  readonly directory: string
+  /** Empty: all topics but the internal ones. */
+  readonly topics: ReadonlyArray<string>
+  readonly withGroups: boolean
+}
+
+export function backUp(
+  client: KafkaClient,
+  options: BackupOptions,
+  progress: Progress
+): Effect.Effect<Manifest, ClientError | CliFailure> {
+  const { directory } = options
+  const locked = Effect.gen(function* () {
+    attempt("write", directory, () => mkdirSync(directory, { recursive: true, mode: DIRECTORY_MODE }))
+    unfinishedIn(directory)
+    yield* Effect.mapError(
+      lockDirectory(directory),
+      (error) =>
+        new CliFailure(
+          error._tag === "DirectoryLocked"
+            ? `Another process is writing to ${directory}. Wait for it, or choose another directory.`
+            : error.message
+        )
+    )
+    const plan = yield* planOrResume(client, options, progress)
+    progress.isResumable = true
+    const manifest = yield* copyTopics(client, directory, plan, progress)
+    syncDirectory(directory)
+    writeManifest(directory, manifest)
+    syncDirectory(dirname(directory))
+    return manifest
+  })
+  const removeLock = () => rmSync(join(directory, LOCK_FOLDER), { recursive: true, force: true })
+  return Effect.tap(Effect.scoped(locked), () => Effect.sync(() => attempt("write", directory, removeLock)))
+}
+
+/** Returns the manifest of an interrupted backup, or undefined for an empty directory. Throws for any other directory. */
+function unfinishedIn(directory: string): Manifest | undefined {
+  const manifest = readManifest(directory)
+  if (manifest?.complete === true) {
+    throw new CliFailure(
+      `${directory} already holds a complete backup from ${manifest.startedAt}. Choose a new directory.`
+    )
+  }
+  if (
+    manifest === undefined &&
+    attempt("read", directory, () => readdirSync(directory)).some((name) => !LEFTOVERS.includes(name))
+  ) {
+    throw new CliFailure(`${directory} is not empty and holds no backup. Choose a new directory.`)
+  }
+  return manifest
+}
+
+const planOrResume = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { directory, topics, withGroups }: BackupOptions,
+  progress: Progress
+): Effect.fn.Return<Manifest, ClientError | CliFailure> {
+  const selection = [...new Set(topics)].sort()
+  const unfinished = unfinishedIn(directory)
+  if (unfinished === undefined) {
+    const plan = yield* planBackup(client, selection, withGroups, progress)
+    writeManifest(directory, plan)
+    return plan
+  }
+  const cannotResume = (reason: string) =>
+    Effect.fail(
+      new CliFailure(`Cannot resume the backup in ${directory}: ${reason}. Start a new backup in another directory.`)
+    )
+  if (unfinished.selection.join() !== selection.join() || unfinished.withGroups !== withGroups) {
+    return yield* cannotResume("it was started with other values of --topic or --skip-groups")
+  }
+  const current = yield* client.atAny(() => client.metadata(null))
+  if (current.clusterId !== unfinished.clusterId) return yield* cannotResume("it was started on another cluster")
+  const ids = new Map(current.topics.map(({ name, topicId }) => [name, topicId]))
+  const deleted = unfinished.topics.find(({ name, topicId }) => ids.get(name) !== topicId)
+  if (deleted !== undefined) return yield* cannotResume(`topic ${deleted.name} has been deleted since it started`)
+  progress.warn(`Resuming the backup that started at ${unfinished.startedAt}. It does not include newer records.`)
+  return unfinished
+})
+
+/** Fills the files of `plan`, and returns the manifest of the complete backup. */
+export const copyTopics = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  directory: string,
+  plan: Manifest,
+  progress: Progress
+): Effect.fn.Return<Manifest, ClientError> {
+  const ranges = plan.topics.flatMap(({ partitions }) => partitions)
+  progress.start(
+    "Backing up",
+    ranges.reduce((sum, { startOffset, endOffset }) => sum + endOffset - startOffset, 0)
+  )
+  const topics = yield* Effect.forEach(plan.topics, (topic, topicIndex) => {
+    const isCompacted = hasPolicy({ ...topic.inherited, ...topic.configs }, "compact")
+    const copy = (range: SavedPartition, partition: number) =>
+      Effect.flatMap(openBatchFile(fileOf(directory, topicIndex, partition), "write"), (file) =>
+        copyPartition(
+          { client, source: { topic: topic.name, topicId: topic.topicId, partition }, file, progress },
+          range,
+          isCompacted
+        )
+      ).pipe(Effect.scoped)
+    return Effect.map(Effect.forEach(topic.partitions, copy, { concurrency: CONCURRENCY }), (partitions) => ({
+      ...topic,
+      partitions
+    }))
+  })
+  return { ...plan, complete: true, topics }
+})
+
+interface Copy {
+  readonly client: KafkaClient
+  readonly source: ProduceTarget
+  readonly file: BatchFile
+  readonly progress: Progress
+}
+
+const copyPartition = Effect.fnUntraced(function* (
+  copy: Copy,
+  { startOffset, endOffset }: SavedPartition,
+  isCompacted: boolean
+): Effect.fn.Return<SavedPartition, ClientError> {
+  const { client, source, file, progress } = copy
+  let offset = startOffset
+  for (let batch = file.read(); batch !== undefined; batch = file.read()) {
+    progress.advance(RecordBatch.endOffset(batch, 0) - offset)
+    offset = RecordBatch.endOffset(batch, 0)
+    // Lets signals and responses in.
+    yield* Effect.yieldNow
+  }
+  file.truncate()
+  offset = yield* copyRange(copy, offset, endOffset)
+  // Compaction may have removed a record before it was copied, in favor of one behind the planned end. The key must not be lost.
+  for (let round = 0; isCompacted && round < CATCH_UPS_MAX; round++) {
+    const currentEnd = yield* Admin.readableEnd(client, source.topic, source.partition)
+    if (currentEnd <= offset) break
+    offset = yield* copyRange(copy, offset, currentEnd)
+  }
+  file.flush()
+  return { startOffset, endOffset: offset, bytes: file.position, sha256: file.sha256 }
+})
+
+/** Returns the offset behind what has been copied. */
+const copyRange = Effect.fnUntraced(function* (
+  copy: Copy,
+  startOffset: number,
+  endOffset: number
+): Effect.fn.Return<number, ClientError> {
+  let offset = startOffset
+  while (offset < endOffset) {
+    const { batches, nextOffset } = yield* Effect.catch(
+      fetchBatches(copy.client, copy.source, offset, endOffset),
+      (error) => Effect.map(skipDeleted(copy, offset, endOffset, error), (nextOffset) => ({ batches: [], nextOffset }))
+    )
+    copy.file.append(batches)
+    copy.progress.advance(nextOffset - offset)
+    offset = nextOffset
+  }
+  return offset
+})
+
+/** If retention has overtaken the backup, warns and returns the offset to continue at. Fails with `error` otherwise. */
+const skipDeleted = Effect.fnUntraced(function* (
+  { client, source: { topic, partition }, progress }: Copy,
+  offset: number,
+  endOffset: number,
+  error: ClientError
+): Effect.fn.Return<number, ClientError> {
+  if (error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return yield* error
+  const next = Math.min(endOffset, yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST))
+  if (next <= offset) return yield* error
+  progress.warn(
+    `The cluster deleted offsets ${offset} to ${next - 1} of ${topic}-${partition} before they were copied.`
+  )
+  return next
+})

@@ -1,0 +1,101 @@
+/** Decides what a new backup contains: topics, their configs and offset ranges, and the offsets of groups. */
+import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
+import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import { groupOffsets, listGroups } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "../CliFailure.ts"
+import type { Manifest, SavedOffset, SavedPartition, SavedTopic } from "./Manifest.ts"
+import type { Progress } from "./Progress.ts"
+
+/** Kafka's `ConfigSource` of a config that is set on the topic. */
+const SET_ON_TOPIC = 1
+const INHERITED = ["cleanup.policy", "retention.ms", "retention.bytes", "message.timestamp.type"]
+const OFFSETS_TOPIC = "__consumer_offsets"
+const REQUESTS_AT_A_TIME = 16
+
+export const planBackup = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  selection: ReadonlyArray<string>,
+  withGroups: boolean,
+  progress: Progress
+): Effect.fn.Return<Manifest, ClientError | CliFailure> {
+  const startedAt = new Date().toISOString()
+  const { clusterId } = yield* client.atAny(() => client.metadata([]))
+  const all = yield* Admin.listTopics(client)
+  const chosen = all.filter(
+    ({ name, isInternal }) => !isInternal && (selection.length === 0 || selection.includes(name!))
+  )
+  const names = new Set(chosen.map(({ name }) => name!))
+  const missing = selection.find((name) => !names.has(name))
+  if (missing !== undefined) {
+    return yield* Effect.fail(
+      new CliFailure(`Topic ${missing} does not exist, is internal, or is hidden from this user.`)
+    )
+  }
+  // The groups of a partition without a leader are silently absent from the list of groups.
+  if (withGroups && all.some(({ name }) => name === OFFSETS_TOPIC))
+    yield* client.atAny(() => client.topic(OFFSETS_TOPIC, true))
+  // Group offsets come first: after a restore a consumer may then repeat records, but never skips one.
+  const offsets = withGroups ? yield* offsetsIn(client, names) : []
+  const topics = yield* Effect.forEach(chosen, (topic) => planTopic(client, topic, progress))
+  return { complete: false, startedAt, clusterId, selection, withGroups, topics, offsets }
+})
+
+const offsetsIn = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topics: ReadonlySet<string>
+): Effect.fn.Return<ReadonlyArray<SavedOffset>, ClientError> {
+  const groups = (yield* listGroups(client)).filter(({ groupType }) => groupType !== "share")
+  const offsets = yield* Effect.forEach(
+    new Set(groups.map(({ groupId }) => groupId)),
+    (group) => Effect.map(groupOffsets(client, group), (all) => all.map((offset) => ({ group, ...offset }))),
+    { concurrency: REQUESTS_AT_A_TIME }
+  )
+  return offsets.flat().filter(({ topic }) => topics.has(topic))
+})
+
+const planTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  listed: TopicMetadata,
+  progress: Progress
+): Effect.fn.Return<SavedTopic, ClientError> {
+  const name = listed.name!
+  const topic = yield* client.atAny(() => client.placement(name))
+  const configs: Record<string, string> = {}
+  const inherited: Record<string, string> = {}
+  for (const config of yield* Admin.topicConfigs(client, name)) {
+    // Replication throttles name brokers of this cluster.
+    if (config.value === null || config.name.endsWith(".throttled.replicas")) continue
+    if (config.source === SET_ON_TOPIC) configs[config.name] = config.value
+    else if (INHERITED.includes(config.name)) inherited[config.name] = config.value
+  }
+  const partitions = yield* Effect.forEach(
+    topic.partitions.keys(),
+    (partition) => planPartition(client, name, partition, progress),
+    { concurrency: REQUESTS_AT_A_TIME }
+  )
+  // A partition that is being reassigned has extra replicas.
+  const replicationFactor = topic.partitions.reduce(
+    (least, { replicaNodes }) => Math.min(least, replicaNodes.length),
+    Number.POSITIVE_INFINITY
+  )
+  return { name, topicId: topic.topicId, replicationFactor, configs, inherited, partitions }
+})
+
+const planPartition = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topic: string,
+  partition: number,
+  progress: Progress
+): Effect.fn.Return<SavedPartition, ClientError> {
+  const startOffset = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
+  const highWatermark = yield* Admin.listOffset(client, topic, partition, Admin.LATEST)
+  const endOffset = yield* Admin.readableEnd(client, topic, partition)
+  if (endOffset < highWatermark) {
+    progress.warn(
+      `${topic}-${partition} has an open transaction. The backup ends before it, at offset ${endOffset} of ${highWatermark}.`
+    )
+  }
+  return { startOffset, endOffset }
+})

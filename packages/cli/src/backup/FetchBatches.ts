@@ -1,0 +1,42 @@
+/** Reads the committed batches of one partition, across leader changes. */
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { type ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import { fetchOnce, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
+import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import type { ProduceTarget } from "@chronik-effect/server/client/kafka/Produce.ts"
+import * as Effect from "effect/Effect"
+
+/** Partitions that are copied at a time. With the size of a fetch and of a batch, it bounds memory. */
+export const CONCURRENCY = 4
+
+const LIMITS = { maxBytes: 4 * 1024 * 1024, minBytes: 1, maxWaitMs: 500 }
+
+export interface FetchedBatches {
+  /** Without markers, aborted transactions and empty batches. */
+  readonly batches: ReadonlyArray<Uint8Array>
+  /** Always greater than the offset that was requested. */
+  readonly nextOffset: number
+}
+
+/** One fetch at `offset`, which must be below `endOffset`. A fetch that makes no progress is retried until the client's timeout. */
+export const fetchBatches = (
+  client: KafkaClient,
+  source: ProduceTarget,
+  offset: number,
+  endOffset: number
+): Effect.Effect<FetchedBatches, ClientError> =>
+  client.atLeader(source.topic, source.partition, (connection) =>
+    Effect.gen(function* () {
+      const fetched = yield* fetchOnce(connection, { ...source, offset, ...LIMITS })
+      const batches: Array<Uint8Array> = []
+      const next = visitBatches(fetched, offset, (bytes, pos) => {
+        if (RecordBatch.baseOffset(bytes, pos) >= endOffset || RecordBatch.recordsCount(bytes, pos) === 0) return
+        batches.push(bytes.subarray(pos, pos + RecordBatch.sizeInBytes(bytes, pos)))
+      })
+      const name = `${source.topic}-${source.partition}`
+      if (typeof next !== "number") return yield* clientError("protocol", `Fetching ${name}: ${next.message}`)
+      if (next === offset)
+        return yield* clientError("timeout", `${name} returns no committed records at offset ${offset}.`)
+      return { batches, nextOffset: Math.min(next, endOffset) }
+    })
+  )

@@ -1,0 +1,96 @@
+/**
+ * `manifest.json`: what a backup contains. It is written when a backup starts, and again with the files' checksums when it is complete.
+ *
+ * **Shape** `{ format, sha256, backup }`; `sha256` covers `JSON.stringify(backup)`. `docs/backup.md` describes the fields.
+ */
+import { createHash } from "node:crypto"
+import { existsSync, readFileSync } from "node:fs"
+import { join } from "node:path"
+import * as Schema from "effect/Schema"
+import { CliFailure } from "../CliFailure.ts"
+import { attempt, damaged, replaceFile } from "./Files.ts"
+
+export const FORMAT = 1
+export const MANIFEST = "manifest.json"
+
+const Configs = Schema.Record(Schema.String, Schema.String)
+
+const SavedPartition = Schema.Struct({
+  /** Offsets in the source cluster; the end is exclusive. */
+  startOffset: Schema.Int,
+  endOffset: Schema.Int,
+  /** Size and checksum of the partition's file. Present once the backup is complete. */
+  bytes: Schema.optional(Schema.Int),
+  sha256: Schema.optional(Schema.String)
+})
+export type SavedPartition = typeof SavedPartition.Type
+
+const SavedTopic = Schema.Struct({
+  name: Schema.String,
+  topicId: Schema.String,
+  replicationFactor: Schema.Int,
+  /** Set on the topic itself. */
+  configs: Configs,
+  /** Defaults of the source cluster that decide which records the topic keeps. */
+  inherited: Configs,
+  partitions: Schema.Array(SavedPartition)
+})
+export type SavedTopic = typeof SavedTopic.Type
+
+const SavedOffset = Schema.Struct({
+  group: Schema.String,
+  topic: Schema.String,
+  partition: Schema.Int,
+  offset: Schema.Number,
+  metadata: Schema.String
+})
+export type SavedOffset = typeof SavedOffset.Type
+
+const Manifest = Schema.Struct({
+  complete: Schema.Boolean,
+  startedAt: Schema.String,
+  clusterId: Schema.NullOr(Schema.String),
+  /** The values of `--topic`, sorted; empty for all topics. */
+  selection: Schema.Array(Schema.String),
+  withGroups: Schema.Boolean,
+  topics: Schema.Array(SavedTopic),
+  offsets: Schema.Array(SavedOffset)
+})
+export type Manifest = typeof Manifest.Type
+
+export const sha256Of = (value: unknown): string => createHash("sha256").update(JSON.stringify(value)).digest("hex")
+
+/** Files are named by the topic's position in the manifest: topic names may differ only in case, or be too long. */
+export const fileOf = (directory: string, topicIndex: number, partition: number): string =>
+  join(directory, `${topicIndex}-${partition}.batches`)
+
+export const hasPolicy = (configs: SavedTopic["configs"], policy: "compact" | "delete"): boolean =>
+  configs["cleanup.policy"]?.includes(policy) === true
+
+export const writeManifest = (directory: string, backup: Manifest): void =>
+  replaceFile(
+    join(directory, MANIFEST),
+    `${JSON.stringify({ format: FORMAT, sha256: sha256Of(backup), backup }, null, 2)}\n`
+  )
+
+/** Returns undefined if the directory has no manifest. */
+export function readManifest(directory: string): Manifest | undefined {
+  const path = join(directory, MANIFEST)
+  if (!existsSync(path)) return undefined
+  const text = attempt("read", path, () => readFileSync(path, "utf8"))
+  let parsed: { readonly format?: unknown; readonly sha256?: unknown; readonly backup?: unknown } | null
+  try {
+    parsed = JSON.parse(text)
+  } catch {
+    throw damaged(path, "is not valid JSON")
+  }
+  const { format, sha256, backup } = parsed ?? {}
+  if (typeof format === "number" && format > FORMAT) {
+    throw new CliFailure(
+      `${path} has format ${format}, and this version reads format ${FORMAT}. Upgrade chronik-effect.`
+    )
+  }
+  if (format !== FORMAT || !Schema.is(Manifest)(backup)) throw damaged(path, "is not a valid manifest")
+  if (sha256 !== sha256Of(backup)) throw damaged(path, "does not match its checksum")
+  return backup
+}

@@ -1,0 +1,123 @@
+/**
+ * Restores verified topics into a cluster: checks all topics and groups, writes the topics one by one, then commits the group offsets.
+ * Every step can be repeated, so running the same command again resumes an interrupted restore.
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
+import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import { describeGroup, groupOffsets, setGroupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "../CliFailure.ts"
+import { CONCURRENCY } from "./FetchBatches.ts"
+import type { SavedOffset } from "./Manifest.ts"
+import type { Progress } from "./Progress.ts"
+import { beginRestore, duringRestore, finishRestore } from "./RestoreConfigs.ts"
+import { newTopic, planTopic, type RestoreOptions, type TopicPlan } from "./RestorePlan.ts"
+import { writePartition } from "./RestoreRecords.ts"
+import type { VerifiedTopic } from "./Verify.ts"
+
+export interface Restored {
+  /** Records that an earlier run had written. */
+  readonly alreadyRestored: number
+  /** Groups for which this run committed offsets. */
+  readonly groups: number
+}
+
+export const countRecords = (topics: ReadonlyArray<VerifiedTopic>): number =>
+  topics.flatMap(({ partitions }) => partitions).reduce((sum, { records }) => sum + records, 0)
+
+export const restoreTopics = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topics: ReadonlyArray<VerifiedTopic>,
+  options: RestoreOptions,
+  progress: Progress
+): Effect.fn.Return<Restored, ClientError | CliFailure> {
+  const cluster = yield* client.atAny(() => client.metadata(null))
+  const existing = new Map(cluster.topics.map((topic) => [topic.name, topic]))
+  const plans = yield* Effect.forEach(topics, (topic) =>
+    planTopic(
+      client,
+      topic,
+      existing.get(options.topics.get(topic.name) ?? topic.name),
+      cluster.brokers.length,
+      options,
+      progress
+    )
+  )
+  const offsets = options.withGroups
+    ? plans.flatMap(({ name, partitions }) =>
+        partitions.flatMap((partition) => partition.offsets.map((offset) => ({ ...offset, topic: name })))
+      )
+    : []
+  const finished = new Set(plans.filter(({ state }) => state === "restored").map(({ name }) => name))
+  const commits = yield* Effect.forEach(
+    Map.groupBy(offsets, ({ group }) => group),
+    ([group, saved]) => planGroup(client, group, saved, finished, progress)
+  )
+  const unfinished = plans.filter(({ state }) => state !== "restored")
+  progress.start("Restoring", countRecords(unfinished))
+  progress.isResumable = true
+  for (const plan of unfinished) yield* writeTopic(client, plan, progress)
+  const groups = commits.filter((commit) => commit.length > 0)
+  for (const commit of groups) yield* setGroupOffsets(client, commit[0]!.group, commit)
+  const alreadyRestored = plans.flatMap(({ restored }) => restored).reduce((sum, count) => sum + count, 0)
+  return { alreadyRestored, groups: groups.length }
+})
+
+const writeTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  plan: TopicPlan,
+  progress: Progress
+): Effect.fn.Return<void, ClientError | CliFailure> {
+  const topic = plan.name
+  if (plan.state === "absent") yield* Admin.createTopic(client, newTopic(plan, duringRestore(plan.configs)))
+  else yield* beginRestore(client, topic, plan.configs)
+  const { topicId } = yield* client.atAny(() => client.placement(topic, true))
+  const messageBytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
+  yield* Effect.forEach(
+    plan.partitions,
+    (saved, partition) =>
+      writePartition(
+        client,
+        { topic, topicId, partition },
+        saved,
+        plan.restored[partition]!,
+        progress,
+        messageBytesMax
+      ),
+    { concurrency: CONCURRENCY, discard: true }
+  )
+  yield* finishRestore(client, topic, plan.configs)
+})
+
+/** Returns the offsets to commit. A group keeps its offset in a topic of `finished`: repeating a restore must not rewind consumers. */
+const planGroup = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  group: string,
+  saved: ReadonlyArray<SavedOffset>,
+  finished: ReadonlySet<string>,
+  progress: Progress
+): Effect.fn.Return<ReadonlyArray<SavedOffset>, ClientError | CliFailure> {
+  const ifUnknown = <A>(call: Effect.Effect<A, ClientError>, fallback: A) =>
+    Effect.catch(call, (error) => (error.code === ErrorCode.GROUP_ID_NOT_FOUND ? Effect.succeed(fallback) : error))
+  const committed = yield* ifUnknown(groupOffsets(client, group), [])
+  const current = new Map(
+    committed.filter(({ topic }) => finished.has(topic)).map((one) => [`${one.topic}/${one.partition}`, one.offset])
+  )
+  if (saved.some(({ topic, partition, offset }) => (current.get(`${topic}/${partition}`) ?? offset) !== offset)) {
+    progress.warn(`Group ${group} has committed other offsets since the restore, and keeps them.`)
+  }
+  const missing = saved.filter(({ topic, partition }) => !current.has(`${topic}/${partition}`))
+  if (missing.length === 0) return missing
+  const members = yield* ifUnknown(
+    Effect.map(describeGroup(client, group), ({ members }) => members.length),
+    0
+  )
+  if (members === 0) return missing
+  return yield* Effect.fail(
+    new CliFailure(
+      `Group ${group} has active members, so its offsets cannot be restored. Stop its consumers, or use --skip-groups.`
+    )
+  )
+})

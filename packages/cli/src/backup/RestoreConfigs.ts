@@ -1,0 +1,69 @@
+/**
+ * The configs of a topic during and after a restore.
+ *
+ * While records are written, the topic accepts any of them unchanged and deletes none. One of these temporary values also marks the
+ * restore as unfinished, so a resumed restore needs no state outside the cluster. One atomic change replaces them all at the end.
+ */
+import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
+import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
+import { type ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import {
+  alterConfigs,
+  type ConfigChange,
+  type DescribedConfig,
+  RESOURCE_TYPES
+} from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import * as Effect from "effect/Effect"
+import type { SavedTopic } from "./Manifest.ts"
+
+export type Configs = SavedTopic["configs"]
+
+/** One below the default, 2^63 - 1. */
+const MARK = { name: "message.timestamp.before.max.ms", value: "9223372036854775806" }
+
+export const isBeingRestored = (configs: ReadonlyArray<Pick<DescribedConfig, "name" | "value">>): boolean =>
+  configs.some(({ name, value }) => name === MARK.name && value === MARK.value)
+
+export const duringRestore = (configs: Configs): Configs => ({
+  ...configs,
+  [MARK.name]: MARK.value,
+  "message.timestamp.after.max.ms": "9223372036854775807",
+  "message.timestamp.type": "CreateTime",
+  // A compacted topic rejects records without a key, and may hold some from before it was compacted.
+  "cleanup.policy": "delete",
+  "retention.ms": "-1",
+  "retention.bytes": "-1",
+  "compression.type": "producer",
+  "max.message.bytes": String(MAX_MESSAGE_BYTES_LIMIT),
+  // A batch must fit into a segment.
+  ...(Number(configs["segment.bytes"]) < MAX_MESSAGE_BYTES_LIMIT
+    ? { "segment.bytes": String(MAX_MESSAGE_BYTES_LIMIT) }
+    : {})
+})
+
+const setting = (configs: Configs): ReadonlyArray<ConfigChange> =>
+  Object.entries(configs).map(([name, value]) => ({ _tag: "Set", name, value }))
+
+/** Gives an existing topic the temporary configs, and waits until every broker uses them. */
+export const beginRestore = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  name: string,
+  configs: Configs
+): Effect.fn.Return<void, ClientError> {
+  yield* alterConfigs(client, { kind: "topic", name }, setting(duringRestore(configs)))
+  const resources = [{ resourceType: RESOURCE_TYPES.topic, resourceName: name, configurationKeys: [MARK.name] }]
+  yield* client.atEach((connection) =>
+    Effect.flatMap(connection.request(DescribeConfigsApi, { resources }), ({ results }) =>
+      isBeingRestored(results[0]?.configs ?? [])
+        ? Effect.void
+        : clientError("timeout", `A broker has not applied the new configs of topic ${name}.`)
+    )
+  )
+})
+
+export function finishRestore(client: KafkaClient, name: string, configs: Configs): Effect.Effect<void, ClientError> {
+  const temporary = Object.keys(duringRestore(configs)).filter((key) => !(key in configs))
+  const unset = temporary.map((key): ConfigChange => ({ _tag: "Unset", name: key }))
+  return alterConfigs(client, { kind: "topic", name }, [...setting(configs), ...unset])
+}

@@ -1,0 +1,158 @@
+/** Checks that a topic can be restored, and finds out how far an earlier restore came. It changes nothing in the cluster. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
+import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "../CliFailure.ts"
+import { CONCURRENCY } from "./FetchBatches.ts"
+import { hasPolicy } from "./Manifest.ts"
+import type { Progress } from "./Progress.ts"
+import { type Configs, isBeingRestored } from "./RestoreConfigs.ts"
+import { countEqual } from "./RestoreRecords.ts"
+import type { VerifiedTopic } from "./Verify.ts"
+
+export interface RestoreOptions {
+  /** Name in the backup → name in the cluster. Empty: all topics, under their own names. */
+  readonly topics: ReadonlyMap<string, string>
+  readonly withGroups: boolean
+  readonly replicationFactor: number | undefined
+  /** Replace the saved configs of every topic. */
+  readonly configs: Configs
+  /** Saved configs to leave out. */
+  readonly unset: ReadonlyArray<string>
+  readonly allowExpired: boolean
+}
+
+/** A topic with the name, configs and replication factor that it gets in the cluster. */
+export interface TopicPlan extends VerifiedTopic {
+  /** `unfinished`: the topic is empty, or holds the first records of the backup. */
+  readonly state: "absent" | "unfinished" | "restored"
+  /** Per partition, the number of records that are already restored. */
+  readonly restored: ReadonlyArray<number>
+}
+
+export const planTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  saved: VerifiedTopic,
+  existing: TopicMetadata | undefined,
+  brokers: number,
+  options: RestoreOptions,
+  progress: Progress
+): Effect.fn.Return<TopicPlan, ClientError | CliFailure> {
+  const name = options.topics.get(saved.name) ?? saved.name
+  const found =
+    existing === undefined
+      ? { state: "absent" as const, restored: saved.partitions.map(() => 0) }
+      : yield* inspect(client, saved, existing, progress)
+  if (found.state === "restored") return { ...saved, name, ...found }
+  const replicationFactor =
+    existing?.partitions[0]?.replicaNodes.length ??
+    options.replicationFactor ??
+    Math.min(saved.replicationFactor, brokers)
+  if (replicationFactor < saved.replicationFactor && replicationFactor !== options.replicationFactor) {
+    progress.warn(`Topic ${name} gets replication factor ${replicationFactor} instead of ${saved.replicationFactor}.`)
+  }
+  const kept = (all: Configs) => Object.fromEntries(Object.entries(all).filter(([key]) => !options.unset.includes(key)))
+  const configs = kept(saved.configs)
+  if (Number(configs["min.insync.replicas"]) > replicationFactor && !("min.insync.replicas" in options.configs)) {
+    configs["min.insync.replicas"] = String(replicationFactor)
+    progress.warn(`Topic ${name} gets min.insync.replicas=${replicationFactor}, because it has no more replicas.`)
+  }
+  const plan = {
+    ...saved,
+    name,
+    replicationFactor,
+    configs: { ...configs, ...options.configs },
+    inherited: kept(saved.inherited),
+    ...found
+  }
+  if (!options.allowExpired) yield* rejectExpired(plan)
+  const defaults = yield* validate(client, plan)
+  for (const [key, value] of Object.entries(plan.inherited)) {
+    if (key in plan.configs || defaults.get(key) === value) continue
+    plan.configs[key] = value
+    progress.warn(`Topic ${name} gets ${key}=${value}, which was the default in the source cluster.`)
+  }
+  return plan
+})
+
+/** Lets the cluster check the topic's configs, and returns the values that the topic would have; empty if the cluster does not say. */
+function validate(
+  client: KafkaClient,
+  plan: TopicPlan
+): Effect.Effect<ReadonlyMap<string, string | null>, ClientError> {
+  const exists = plan.state !== "absent"
+  const name = exists ? `${plan.name.slice(0, 200)}-restore-check` : plan.name
+  return Admin.validateTopic(client, { ...newTopic(plan, plan.configs), name }).pipe(
+    // The user may lack the permission for the substitute name.
+    Effect.catch((error) => (exists && error.code !== ErrorCode.INVALID_CONFIG ? Effect.succeed(new Map()) : error))
+  )
+}
+
+export const newTopic = ({ name, partitions, replicationFactor }: TopicPlan, configs: Configs): Admin.NewTopic => ({
+  name,
+  partitions: partitions.length,
+  replicationFactor,
+  configs: new Map(Object.entries(configs))
+})
+
+/** Records keep their timestamps, so retention would delete an old backup as soon as it is restored. */
+const rejectExpired = Effect.fnUntraced(function* (plan: TopicPlan): Effect.fn.Return<void, CliFailure> {
+  const configs = { ...plan.inherited, ...plan.configs }
+  const retentionMs = Number(configs["retention.ms"])
+  const oldest = plan.partitions.reduce(
+    (least, { oldestTimestamp }) => Math.min(least, oldestTimestamp),
+    Number.POSITIVE_INFINITY
+  )
+  const expires =
+    hasPolicy(configs, "delete") && retentionMs >= 0 && oldest + retentionMs < (yield* Clock.currentTimeMillis)
+  if (!expires) return
+  return yield* Effect.fail(
+    new CliFailure(
+      `Topic ${plan.name} has records from ${new Date(oldest).toISOString()}, which retention.ms=${retentionMs} would delete right after the restore. ` +
+        "Keep them with --config retention.ms=-1 or a longer time, or accept that with --allow-expired."
+    )
+  )
+})
+
+/** Fails unless the topic is empty, or holds exactly what an earlier restore of this backup has written. */
+const inspect = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  saved: VerifiedTopic,
+  existing: TopicMetadata,
+  progress: Progress
+): Effect.fn.Return<Pick<TopicPlan, "state" | "restored">, ClientError | CliFailure> {
+  const topic = existing.name!
+  const conflict = (reason: string) =>
+    Effect.fail(
+      new CliFailure(
+        `Topic ${topic} already exists and ${reason}. Delete the topic, or restore under another name with --topic ${saved.name}=NEW_NAME.`
+      )
+    )
+  if (existing.partitions.length !== saved.partitions.length) {
+    return yield* conflict(`its partition count is ${existing.partitions.length}, not ${saved.partitions.length}`)
+  }
+  const each = <A, E>(call: (partition: number) => Effect.Effect<A, E>) =>
+    Effect.forEach(saved.partitions.keys(), call, { concurrency: CONCURRENCY })
+  const restored = yield* each((partition) => Admin.listOffset(client, topic, partition, Admin.LATEST))
+  const total = restored.reduce((sum, count) => sum + count, 0)
+  if (total === 0) return { state: "unfinished", restored }
+  const isUnfinished = isBeingRestored(yield* Admin.topicConfigs(client, topic))
+  progress.start(`Comparing ${topic}`, total)
+  yield* each((partition) =>
+    Effect.gen(function* () {
+      const [expected, endOffset] = [saved.partitions[partition]!, restored[partition]!]
+      const differs = conflict(`partition ${partition} holds other records than the backup`)
+      if (isUnfinished ? endOffset > expected.records : endOffset !== expected.records) return yield* differs
+      const startOffset = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
+      const target = { topic, topicId: existing.topicId, partition }
+      const equal = yield* countEqual(client, target, expected, { startOffset, endOffset }, progress)
+      // Compaction and retention remove records only after a restore has finished.
+      if (equal === undefined || (isUnfinished ? equal < endOffset : equal === 0 && endOffset > 0))
+        return yield* differs
+    })
+  )
+  return { state: isUnfinished ? "unfinished" : "restored", restored }
+})

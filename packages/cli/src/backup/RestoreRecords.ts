@@ -1,0 +1,125 @@
+/**
+ * Writes the records of one partition so that record N of the backup gets offset N, and compares a partition with its backup.
+ *
+ * The end offset of the partition therefore says where to resume. A request of a killed restore may still be appended after the next
+ * restore has read that offset. To let the broker recognize it as a duplicate, every run builds the same batches, with the same
+ * producer id and with the offset as the sequence number.
+ */
+import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
+import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import { recordsOf } from "@chronik-effect/server/client/kafka/Fetch.ts"
+import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import { type ProduceTarget, produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { compress } from "@chronik-effect/server/io/Compression.ts"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import { CliFailure } from "../CliFailure.ts"
+import { openBatchFile, RecordCursor } from "./BatchFile.ts"
+import { fetchBatches } from "./FetchBatches.ts"
+import { sha256Of } from "./Manifest.ts"
+import type { Progress } from "./Progress.ts"
+import type { VerifiedPartition } from "./Verify.ts"
+
+/** Before compression. A larger record gets a batch of its own. */
+const BATCH_BYTES_MAX = 1_000_000
+const SEQUENCES = 2 ** 31
+const ACKS_ALL = -1
+
+/** In [2^52, 2^53): clusters allocate producer ids upwards from 0. */
+const producerIdOf = (target: ProduceTarget, saved: VerifiedPartition): number =>
+  2 ** 52 + Number.parseInt(sha256Of([target.topicId, saved.sha256]).slice(0, 13), 16)
+
+/** The batches for the cursor's remaining records. A batch uses the codec of its first record that was compressed. */
+function* batchesFrom(
+  cursor: RecordCursor,
+  producerId: number,
+  bytesMax: number
+): Generator<{ readonly bytes: Uint8Array; readonly baseOffset: number; readonly count: number }> {
+  const builder = new BatchBuilder()
+  let record = cursor.next()
+  while (record !== undefined) {
+    const baseOffset = cursor.index
+    let codec: Codec = Codec.NONE
+    builder.reset()
+    do {
+      if (codec === Codec.NONE) codec = cursor.codec
+      builder.appendEncoded(record.timestamp, record.content())
+      record = cursor.next()
+    } while (record !== undefined && builder.sizeInBytes + record.sizeInBytes <= bytesMax)
+    const bytes = builder.finish({
+      codec,
+      compress,
+      producerId,
+      producerEpoch: 0,
+      baseSequence: baseOffset % SEQUENCES
+    })
+    yield { bytes, baseOffset, count: builder.count }
+  }
+}
+
+export const writePartition = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  target: ProduceTarget,
+  saved: VerifiedPartition,
+  offset: number,
+  progress: Progress,
+  messageBytesMax: number = BATCH_BYTES_MAX
+): Effect.fn.Return<void, ClientError | CliFailure, Scope.Scope> {
+  const { topic, partition } = target
+  progress.advance(offset)
+  if (offset === saved.records) return
+  const cursor = new RecordCursor(yield* openBatchFile(saved.path, "read"), saved.startOffset)
+  yield* cursor.skipTo(offset)
+  const batches = batchesFrom(cursor, producerIdOf(target, saved), Math.min(messageBytesMax, BATCH_BYTES_MAX))
+  for (const { bytes, baseOffset, count } of batches) {
+    const appended = yield* client.atLeader(topic, partition, (connection) =>
+      Effect.flatMap(produceLane(connection, target, ACKS_ALL, client.timeoutMs), (lane) => lane.produce(bytes))
+    )
+    if (appended.baseOffset !== baseOffset) {
+      progress.isResumable = false
+      return yield* Effect.fail(
+        new CliFailure(
+          `Record ${baseOffset} of ${topic}-${partition} was stored at offset ${appended.baseOffset}: another producer is probably writing to the topic. Stop it, delete the topic, and restore again.`
+        )
+      )
+    }
+    progress.advance(count)
+  }
+  if (cursor.index + 1 !== saved.records) {
+    return yield* Effect.fail(new CliFailure(`${saved.path} has changed since it was verified.`))
+  }
+}, Effect.scoped)
+
+/** Counts the records in [startOffset, endOffset) of the partition. Returns undefined if one differs from the backup's. */
+export const countEqual = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  target: ProduceTarget,
+  saved: VerifiedPartition,
+  { startOffset, endOffset }: { readonly startOffset: number; readonly endOffset: number },
+  progress: Progress
+): Effect.fn.Return<number | undefined, ClientError, Scope.Scope> {
+  const cursor = new RecordCursor(yield* openBatchFile(saved.path, "read"), saved.startOffset)
+  let count = 0
+  for (let offset = startOffset; offset < endOffset; ) {
+    const { batches, nextOffset } = yield* fetchBatches(client, target, offset, endOffset)
+    for (const batch of batches) {
+      const found = recordsOf(batch, 0)
+      if (!("next" in found)) return yield* found
+      while (found.next()) {
+        if (found.offset < offset) continue
+        if (cursor.index + 1 < found.offset) yield* cursor.skipTo(found.offset)
+        const expected = cursor.next()
+        if (expected === undefined || !isSameRecord(expected, found)) return undefined
+        count++
+      }
+    }
+    progress.advance(nextOffset - offset)
+    offset = nextOffset
+  }
+  return count
+}, Effect.scoped)
+
+const isSameRecord = (a: RecordReader, b: RecordReader): boolean =>
+  a.timestamp === b.timestamp && Buffer.compare(a.content(), b.content()) === 0

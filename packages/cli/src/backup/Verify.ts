@@ -1,0 +1,101 @@
+/** Reads a backup completely and checks it, before a restore writes anything. The same pass translates the offsets of groups. */
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import { CliFailure } from "../CliFailure.ts"
+import { openBatchFile, RECORDS_PER_TURN, RecordCursor } from "./BatchFile.ts"
+import { damaged } from "./Files.ts"
+import {
+  fileOf,
+  MANIFEST,
+  type Manifest,
+  readManifest,
+  type SavedOffset,
+  type SavedPartition,
+  type SavedTopic
+} from "./Manifest.ts"
+import type { Progress } from "./Progress.ts"
+
+export interface VerifiedPartition extends SavedPartition {
+  readonly path: string
+  readonly records: number
+  /** Infinity if no record has a timestamp. */
+  readonly oldestTimestamp: number
+  /** Translated: a restore numbers the records from 0, without gaps. */
+  readonly offsets: ReadonlyArray<SavedOffset>
+}
+
+export interface VerifiedTopic extends SavedTopic {
+  readonly partitions: ReadonlyArray<VerifiedPartition>
+}
+
+export function completeManifest(directory: string): Manifest {
+  const manifest = readManifest(directory)
+  if (manifest === undefined) throw new CliFailure(`${directory} holds no backup: it has no ${MANIFEST}.`)
+  if (manifest.complete) return manifest
+  throw new CliFailure(`The backup in ${directory} is incomplete. Run the same backup command again to finish it.`)
+}
+
+/** `names` empty: all topics. */
+export const verifyTopics = Effect.fnUntraced(function* (
+  directory: string,
+  manifest: Manifest,
+  names: ReadonlyArray<string>,
+  progress: Progress
+): Effect.fn.Return<ReadonlyArray<VerifiedTopic>, CliFailure> {
+  const missing = names.find((name) => !manifest.topics.some((topic) => topic.name === name))
+  if (missing !== undefined)
+    return yield* Effect.fail(new CliFailure(`The backup in ${directory} has no topic ${missing}.`))
+  const chosen = [...manifest.topics.entries()].filter(([, { name }]) => names.length === 0 || names.includes(name))
+  const ranges = chosen.flatMap(([, { partitions }]) => partitions)
+  progress.start(
+    "Verifying",
+    ranges.reduce((sum, { startOffset, endOffset }) => sum + endOffset - startOffset, 0)
+  )
+  const offsets = Map.groupBy(manifest.offsets, ({ topic, partition }) => `${topic}/${partition}`)
+  return yield* Effect.forEach(chosen, ([topicIndex, topic]) =>
+    Effect.forEach(topic.partitions, (saved, partition) =>
+      Effect.scoped(
+        verifyPartition(
+          fileOf(directory, topicIndex, partition),
+          saved,
+          offsets.get(`${topic.name}/${partition}`) ?? [],
+          progress
+        )
+      )
+    ).pipe(Effect.map((partitions) => ({ ...topic, partitions })))
+  )
+})
+
+const verifyPartition = Effect.fnUntraced(function* (
+  path: string,
+  saved: SavedPartition,
+  committed: ReadonlyArray<SavedOffset>,
+  progress: Progress
+): Effect.fn.Return<VerifiedPartition, CliFailure, Scope.Scope> {
+  const file = yield* openBatchFile(path, "read")
+  const cursor = new RecordCursor(file, saved.startOffset)
+  const pending = committed.toSorted((a, b) => b.offset - a.offset)
+  const offsets: Array<SavedOffset> = []
+  let oldestTimestamp = Number.POSITIVE_INFINITY
+  let reported = saved.startOffset
+  for (let record = cursor.next(); record !== undefined; record = cursor.next()) {
+    // A group continues with the first record at or after its committed offset.
+    while (pending.length > 0 && pending.at(-1)!.offset <= record.offset)
+      offsets.push({ ...pending.pop()!, offset: cursor.index })
+    if (record.timestamp >= 0) oldestTimestamp = Math.min(oldestTimestamp, record.timestamp)
+    if (cursor.index % RECORDS_PER_TURN !== 0) continue
+    progress.advance(record.offset - reported)
+    reported = record.offset
+    yield* Effect.yieldNow
+  }
+  if (file.sha256 !== saved.sha256) return yield* Effect.fail(damaged(path, "does not match its checksum"))
+  progress.advance(saved.endOffset - reported)
+  const records = cursor.index + 1
+  return {
+    ...saved,
+    path,
+    records,
+    oldestTimestamp,
+    offsets: [...offsets, ...pending.map((one) => ({ ...one, offset: records }))]
+  }
+})

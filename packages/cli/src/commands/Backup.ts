@@ -1,0 +1,93 @@
+/** `backup` and `restore`: flags, the summary, and what to do after a failure. The work is in `../backup`. */
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../args/Command.ts"
+import { backUp } from "../backup/Backup.ts"
+import { Progress } from "../backup/Progress.ts"
+import { countRecords, restoreTopics } from "../backup/Restore.ts"
+import type { RestoreOptions } from "../backup/RestorePlan.ts"
+import { completeManifest, verifyTopics } from "../backup/Verify.ts"
+import { CliFailure, usage } from "../CliFailure.ts"
+import { print, switched } from "./Flags.ts"
+import { optionalInt, pairs } from "./Topic.ts"
+import { withClient } from "./WithClient.ts"
+
+const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`
+
+interface Summary {
+  readonly sentence: string
+  readonly fields: object
+}
+
+/** Runs a command with a progress line, and prints its summary. */
+async function reported(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {
+  const progress = new Progress(process.stderr, switched(parsed, "quiet"))
+  const { sentence, fields } = await run(progress)
+    .catch((error: unknown) => {
+      if (!(error instanceof CliFailure) || !progress.isResumable) throw error
+      const advice = `The ${parsed.command.name} is incomplete (${progress.percent}% of the records). Run the same command again to resume it.`
+      throw new CliFailure(`${error.message}\n${advice}`, error.exitCode, { cause: error })
+    })
+    .finally(() => progress.clear())
+  if (switched(parsed, "json")) print(JSON.stringify({ ...fields, warnings: progress.warnings }))
+  else if (!switched(parsed, "quiet")) print(sentence)
+  return 0
+}
+
+export function backup(parsed: Parsed): Promise<number> {
+  const directory = parsed.arguments[0]!
+  const options = { directory, topics: parsed.flags.get("topic") ?? [], withGroups: !switched(parsed, "skip-groups") }
+  return reported(parsed, async (progress) => {
+    const manifest = await withClient(parsed, (client) => backUp(client, options, progress))
+    const topics = manifest.topics.map(({ name }) => name)
+    const bytes = manifest.topics.flatMap(({ partitions }) => partitions).reduce((sum, { bytes = 0 }) => sum + bytes, 0)
+    const groups = new Set(manifest.offsets.map(({ group }) => group)).size
+    const size = `${(bytes / 1e6).toFixed(1)} MB`
+    return {
+      sentence: `Backed up ${counted(topics.length, "topic")} (${size}) and the offsets of ${counted(groups, "group")} to ${directory}.`,
+      fields: { topics, bytes, groups }
+    }
+  })
+}
+
+function restoreOptionsOf(parsed: Parsed): RestoreOptions {
+  const topics = new Map<string, string>()
+  for (const text of parsed.flags.get("topic") ?? []) {
+    const [, name, newName = name] = /^([^=]+)(?:=([^=]+))?$/.exec(text) ?? []
+    if (name === undefined || newName === undefined)
+      throw usage(`--topic is "${text}", but it must be TOPIC or TOPIC=NEW_NAME.`)
+    if (topics.has(name) || [...topics.values()].includes(newName))
+      throw usage(`--topic ${text} names a topic a second time.`)
+    topics.set(name, newName)
+  }
+  return {
+    topics,
+    withGroups: !switched(parsed, "skip-groups"),
+    replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
+    configs: Object.fromEntries(pairs(parsed, "config")),
+    unset: parsed.flags.get("unset") ?? [],
+    allowExpired: switched(parsed, "allow-expired")
+  }
+}
+
+export function restore(parsed: Parsed): Promise<number> {
+  const directory = parsed.arguments[0]!
+  const options = restoreOptionsOf(parsed)
+  return reported(parsed, async (progress) => {
+    const manifest = completeManifest(directory)
+    const verified = await Effect.runPromise(verifyTopics(directory, manifest, [...options.topics.keys()], progress))
+    const topics = verified.map(({ name }) => options.topics.get(name) ?? name)
+    const records = countRecords(verified)
+    const content = `${counted(records, "record")} in ${counted(topics.length, "topic")}`
+    if (switched(parsed, "verify-only")) {
+      return { sentence: `The backup from ${manifest.startedAt} is intact: ${content}.`, fields: { topics, records } }
+    }
+    const { alreadyRestored, groups } = await withClient(parsed, (client) =>
+      restoreTopics(client, verified, options, progress)
+    )
+    const earlier = alreadyRestored === 0 ? "" : ` The cluster already had ${alreadyRestored} of these records.`
+    return {
+      sentence: `Restored ${content} and the offsets of ${counted(groups, "group")}.${earlier}`,
+      fields: { topics, records, alreadyRestored, groups }
+    }
+  })
+}

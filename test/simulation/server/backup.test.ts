@@ -1,0 +1,96 @@
+/** A backup and a restore in the simulated cluster, whose leader dies in the middle of each. The backup's files are real. */
+import { rmSync } from "node:fs"
+import { createTopic, readableEnd, topicConfigs } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
+import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { Clock, Effect, Exit } from "effect"
+import { afterAll, expect, it } from "vitest"
+import { copyTopics } from "../../../packages/cli/src/backup/Backup.ts"
+import { planBackup } from "../../../packages/cli/src/backup/BackupPlan.ts"
+import { Progress } from "../../../packages/cli/src/backup/Progress.ts"
+import { restoreTopics } from "../../../packages/cli/src/backup/Restore.ts"
+import { verifyTopics } from "../../../packages/cli/src/backup/Verify.ts"
+import { temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { playScene, type Scene } from "./scenes/Scene.ts"
+
+const RECORDS = 10
+const directory = temporaryDirectory()
+afterAll(() => rmSync(directory, { recursive: true, force: true }))
+
+const contentOf = (scene: Scene, topic: string) =>
+  scene
+    .ask(`the records of ${topic}`, (kafka) =>
+      Effect.flatMap(readableEnd(kafka, topic, 0), (end) => readPartition(kafka, topic, 0, 0, end))
+    )
+    .map(({ offset, timestamp, value }) => [offset, timestamp, value!.length, value![0]])
+
+/** Kills the topic's leader as soon as `isTime`, and returns the result of the call. */
+const withFailover = <A, E>(
+  scene: Scene,
+  topic: string,
+  isTime: () => boolean,
+  call: (kafka: KafkaClient) => Effect.Effect<A, E>
+) => {
+  const running = scene.start(Effect.flatMap(scene.kafka, call))
+  scene.until("the command is under way", isTime)
+  expect(running.exit).toBeUndefined()
+  const leader = scene.leaderOf(topic)
+  scene.cluster.node(leader).crash("killed")
+  const exit = scene.ended("the command", running)
+  if (!Exit.isSuccess(exit)) throw new Error(String(exit.cause))
+  return { value: exit.value, leader }
+}
+
+it("a backup and a restore survive the death of the leader, and a restore fits into a smaller cluster", () => {
+  const play = (scene: Scene): void => {
+    const configs = new Map([
+      ["min.insync.replicas", "2"],
+      ["max.message.bytes", "10000"]
+    ])
+    scene.ask("a topic with records", (kafka) =>
+      Effect.gen(function* () {
+        yield* createTopic(kafka, { name: "t", partitions: 1, replicationFactor: 3, configs })
+        const producer = yield* makeProducer(kafka, { idempotent: true })
+        // The backup has copied this topic when the leader of the other one dies.
+        yield* createTopic(kafka, { name: "first", partitions: 1, replicationFactor: 3 })
+        yield* producer.send("first", 0, [{ value: null }])
+        for (let i = 0; i < RECORDS; i++) {
+          yield* producer.send("t", 0, [
+            { value: new Uint8Array(4_500).fill(i), timestamp: yield* Clock.currentTimeMillis }
+          ])
+        }
+      })
+    )
+    const progress = new Progress({ write: () => undefined }, true)
+    const plan = scene.ask("the plan", (kafka) => planBackup(kafka, [], true, progress))
+    const backup = withFailover(
+      scene,
+      "t",
+      () => progress.percent > 0 && progress.percent < 100,
+      (kafka) => copyTopics(kafka, directory, plan, progress)
+    )
+    const verified = scene.finish("the verification", verifyTopics(directory, backup.value, ["t"], progress))
+    const restoreAs = (name: string, replicationFactor?: number) => (kafka: KafkaClient) => {
+      const options = { withGroups: true, replicationFactor, configs: {}, unset: [], allowExpired: false }
+      return restoreTopics(kafka, verified, { ...options, topics: new Map([["t", name]]) }, progress)
+    }
+    scene.ask("a restore into two nodes", restoreAs("smaller"))
+    expect(progress.warnings).toContain("Topic smaller gets replication factor 2 instead of 3.")
+    scene.ask("a restore with one replica", restoreAs("single", 1))
+    expect(scene.ask("its configs", (kafka) => topicConfigs(kafka, "single"))).toContainEqual({
+      name: "min.insync.replicas",
+      value: "1",
+      source: 1
+    })
+    scene.cluster.node(backup.leader).start()
+    scene.until("all nodes serve", () => scene.cluster.serves)
+    // All replicas have the second batch, and the restore has no response yet: it must send that batch again.
+    const isUnacknowledged = () =>
+      scene.cluster.nodes.every(({ node }) => (scene.partition(node, "copy")?.logEndOffset ?? 0) > 2)
+    withFailover(scene, "copy", isUnacknowledged, restoreAs("copy", 3))
+    expect(contentOf(scene, "t")).toHaveLength(RECORDS)
+    expect(contentOf(scene, "copy")).toEqual(contentOf(scene, "t"))
+  }
+  playScene({ name: "backup and restore", nodes: 3, play })
+}, 60_000)
