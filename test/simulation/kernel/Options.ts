@@ -166,6 +166,8 @@ export interface Options {
   readonly removesDead: boolean
   /** Mean time between flipped bits and deleted segment files; 0: none. The server's own layers only. */
   readonly damageEveryMs: number
+  /** A node is restored from a snapshot of its running volume. The server's own layers only. */
+  readonly restoresSnapshot: boolean
   // how long
   readonly safetyMs: number
   readonly livenessMs: number
@@ -383,6 +385,7 @@ const drawFaults = (from: Sources) => {
     wipesInMove: from.chance("wipesInMove", 0.25),
     damageEveryMs: from.some("damageEveryMs", 0.3, 50, 600),
     lagsInMove: from.chance("lagsInMove", 0.3),
+    restoresSnapshot: from.chance("restoresSnapshot", 0.6),
     removesNode: from.chance("removesNode", 0.15),
     removesDead: from.chance("removesDead", 0.5)
   }

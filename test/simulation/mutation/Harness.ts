@@ -31,6 +31,7 @@ const UNLESS_ASKED = [
   "pollsStatus=false",
   "wipesInMove=false",
   "lagsInMove=false",
+  "restoresSnapshot=false",
   "removesNode=false"
 ]
 

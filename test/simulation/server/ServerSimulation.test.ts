@@ -15,7 +15,13 @@ interface KeptSeed extends Job {
 
 const FIRST_SEEDS = 8
 /** Faults that did not exist when the seeds were kept. */
-const ADDED_LATER = ["damageEveryMs=0", "lagsInMove=false", "fillsDisk=false", "stallsDisk=false"]
+const ADDED_LATER = [
+  "restoresSnapshot=false",
+  "damageEveryMs=0",
+  "lagsInMove=false",
+  "fillsDisk=false",
+  "stallsDisk=false"
+]
 const FOUR_CALM = ["voters=4", "observers=0", "replicationFactor=3", "faultEveryMs=0", "bias=none", "safetyMs=500"]
 const SIMULATE = new URL("../simulate.ts", import.meta.url).pathname
 

@@ -22,6 +22,7 @@ import { Removal } from "./clients/Removal.ts"
 import { type RunningWorkload, startWorkload } from "./clients/Workload.ts"
 import { OffsetHistory } from "./OffsetHistory.ts"
 import { RecordHistory } from "./RecordHistory.ts"
+import { falseAlarm, RestoredSnapshots } from "./RestoredSnapshots.ts"
 import { compareLogs, compareProducers, logOf, placesAt, restless } from "./ServerAtRest.ts"
 import { brokerOf, ServerCluster } from "./ServerCluster.ts"
 import { ServerDamage, scrubSettings } from "./ServerDamage.ts"
@@ -126,6 +127,7 @@ class Run {
     }
     this.#wiping.start()
     this.#damage.start()
+    new RestoredSnapshots(this.#cluster, this.#faults, this.#roles, this.#wiping).start()
     this.#wiping.startLaggingMove(this.#clients)
     if (this.#workload.topicsMade()) this.#serverFaults.startSickness()
     if (this.#workload.topicsMade()) this.#removal.start()
@@ -235,6 +237,8 @@ class Run {
     })
     if (this.#broken !== undefined) throw this.#broken
     if (unexplained.length > 0) throw new Violation("node-ended", unexplained[0]!)
+    const alarm = falseAlarm(this.#cluster)
+    if (alarm !== undefined) throw new Violation("false-alarm", alarm)
     if (complaints.length > 0) throw new Violation("error-logged", complaints[0]!)
     if (end === "events")
       throw new Violation("busy loop", `${eventsMax} events did not bring the world to ${untilMs} ms`)

@@ -76,6 +76,7 @@ const PLAIN: ReadonlyArray<string> = [
   "stallsDisk=false",
   "wipesInMove=false",
   "lagsInMove=false",
+  "restoresSnapshot=false",
   "removesNode=false"
 ]
 

@@ -3,6 +3,7 @@
 import type { Mutation } from "../Mutation.ts"
 import { DISK_MUTATIONS } from "./disks.ts"
 import { SERVER_MOVE_MUTATIONS } from "./moves.ts"
+import { RESTORE_MUTATIONS } from "./restores.ts"
 import { STATUS_MUTATIONS } from "./status.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
 
@@ -311,6 +312,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   },
   ...DISK_MUTATIONS,
   ...STATUS_MUTATIONS,
+  ...RESTORE_MUTATIONS,
   ...SERVER_MOVE_MUTATIONS,
   ...TRANSACTION_MUTATIONS
 ]

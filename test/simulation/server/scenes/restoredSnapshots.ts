@@ -6,6 +6,7 @@ import { readWhole } from "@chronik-effect/server/io/Disk.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { listSaved } from "@chronik-effect/server/replication/SavedFiles.ts"
 import { Context, Effect } from "effect"
+import { falseAlarm } from "../RestoredSnapshots.ts"
 import { restless } from "../ServerAtRest.ts"
 import { imageAt } from "../ServerWiping.ts"
 import { recoverOn } from "./recovery.ts"
@@ -94,6 +95,7 @@ const conflict = (scene: Scene): void => {
     node.start()
     atRest(scene)
   }
+  scene.must("the checker of random runs sees it", falseAlarm(scene.cluster) !== undefined)
   node.disk.service.remove(savedIn(scene, node.node, "conflicts")[0]!.path)
   scene.until("removing the file clears it", () => problemsOf(scene, node.node).length === 0)
 }

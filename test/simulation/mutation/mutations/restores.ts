@@ -1,0 +1,83 @@
+/** Bugs around directories that went back in time, and in `cluster recover`. */
+import type { Mutation } from "../Mutation.ts"
+
+const planted = (name: string, file: string, find: string, replace: string, scene: string): Mutation => ({
+  name,
+  rule: "restored snapshots",
+  what: name,
+  file: `packages/${file}`,
+  find,
+  replace,
+  seedsMax: 1,
+  sets: [],
+  scene
+})
+
+const HEALED = "a node that is restored from a snapshot is uncounted and filled again"
+const CONFLICT = "committed records that a later leader lacks are saved and reported"
+
+export const RESTORE_MUTATIONS: ReadonlyArray<Mutation> = [
+  planted(
+    "the metadata leader never lowers a match index",
+    "core/src/raft/Replication.ts",
+    "if (m.forgot === true) peer.match",
+    "if (false) peer.match",
+    HEALED
+  ),
+  planted(
+    "a replica that lost acknowledged records stays counted",
+    "core/src/replication/Follower.ts",
+    "if (frame.acknowledged === true)",
+    "if (false)",
+    HEALED
+  ),
+  planted(
+    "a restart forgets what a bare majority committed",
+    "server/src/replication/Partitions.ts",
+    "inSyncReplicas < replicas",
+    "false",
+    CONFLICT
+  ),
+  planted(
+    "a file of conflicting records is not synced",
+    "server/src/replication/SavedFiles.ts",
+    "yield* diskCallback((done) => file.datasync(done))",
+    "",
+    CONFLICT
+  ),
+  planted(
+    "committed records are truncated although they could not be saved",
+    "server/src/replication/SavedRecords.ts",
+    "this.#saves.delete(store)\n        this.#unsaved",
+    'this.#finish(save, "saved")\n        this.#unsaved',
+    "committed records are not truncated while they cannot be saved"
+  ),
+  planted(
+    "every truncation is reported as a conflict",
+    "core/src/replication/Follower.ts",
+    "agreed.offset < log.watermarks.highWatermark",
+    "true",
+    "truncated records that were not known to be committed are kept without an alarm"
+  ),
+  planted(
+    "a node follows a cluster that has forgotten its topic",
+    "server/src/cluster/LostHistory.ts",
+    "if (isProof) epochOf = latestEpoch",
+    "epochOf = () => -1",
+    "a node whose topic the cluster has forgotten ends and keeps it"
+  ),
+  planted(
+    "a recovered cluster keeps its ID",
+    "server/src/cluster/Recovery.ts",
+    "makeUuid(Uint8Array.from(random))",
+    "file.clusterId",
+    "the survivor of a lost majority becomes a cluster of one, and grows again"
+  ),
+  planted(
+    "a half-recovered directory may start",
+    "server/src/cluster/Recovery.ts",
+    "{ ...file, recovering: true }",
+    "file",
+    "a recovery that is interrupted at any point can be repeated"
+  )
+]
