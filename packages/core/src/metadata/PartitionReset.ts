@@ -16,6 +16,7 @@ import { NO_NODE } from "./Move.ts"
 import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
 import { withTopic } from "./ReplayConfigs.ts"
 import { countedReplicas, isLive, learners, NO_LEARNERS } from "./Replicas.ts"
+import { isSick } from "./SickNodes.ts"
 import { isLeaving } from "./Standing.ts"
 
 export interface ResetPlan {
@@ -66,12 +67,18 @@ export const decideReset = (
   if (old.length > 0) {
     return refuse(ErrorCode.UNSUPPORTED_VERSION, `Upgrade these nodes first, which cannot reset a partition: ${old}.`)
   }
-  const usable = image.liveBrokers().flatMap(({ nodeId }) => (isLeaving(image, nodeId) ? [] : [nodeId]))
+  const usable = image
+    .liveBrokers()
+    .map(({ nodeId }) => nodeId)
+    .filter((node) => !isLeaving(image, node) && !isSick(image.brokers, node))
   const learner = survivingLearner(image, partition)?.node
   const node =
     learner ?? wantedOf(partition).find((one) => usable.includes(one)) ?? usable[partition.stream % usable.length]
   if (node === undefined) {
-    return refuse(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "No running node can take the partition. Start a node.")
+    return refuse(
+      ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
+      "No healthy node can take the partition. Start or repair a node."
+    )
   }
   const causes = countedReplicas(partition).map((lost) =>
     isRemoved(image, lost.node) ? `node ${lost.node} was removed` : `node ${lost.node} has a new disk`
