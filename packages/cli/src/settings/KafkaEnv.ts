@@ -3,7 +3,7 @@
  *
  * This module only translates. `ServerProperties.ts` and `KafkaCluster.ts` decide whether a property is obeyed, harmless or rejected.
  */
-import { JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
+import { isAboutSecurity, JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
 import { bitnamiPaths, bitnamiProperties, isBitnami, isBitnamiVariable } from "./BitnamiVariables.ts"
 import { isKafkaName } from "./BrokerSettings.ts"
 import { exists, given, readFile, type SourceInput } from "./Environment.ts"
@@ -41,18 +41,25 @@ const keyOf = (variable: string): string =>
 const unescaped = (text: string): string =>
   parseProperties(`x=${text.trim().replace(/(?<!\\)\r?\n/g, "\\n")}`)[0]!.value
 
+/** `KAFKA_X` wins over `KAFKA_CFG_X` in nearly every case. Where it depends on the image, a wrong guess must not cost security. */
+function chooseTwin(one: KafkaProperty, other: KafkaProperty, { problems, warnings }: Settling): KafkaProperty {
+  const [winner, loser] = isBitnamiVariable(one.origin) ? [other, one] : [one, other]
+  if (winner.value === loser.value) return winner
+  const conflict = `The variables ${loser.origin} and ${winner.origin} give ${winner.name} different values`
+  if (isAboutSecurity(winner.name)) problems.push(`${conflict}: remove one.`)
+  else warnings.push(`${conflict}; ${winner.origin} is used.`)
+  return winner
+}
+
 /** The variables that name a property. Uses all of them up. */
-function directProperties(variables: ImageVariables, { problems }: Settling): ReadonlyArray<KafkaProperty> {
+function directProperties(variables: ImageVariables, settling: Settling): ReadonlyArray<KafkaProperty> {
   const found = new Map<string, KafkaProperty>()
   for (const variable of [...variables.unused]) {
     if (SCRIPT_VARIABLE.test(variable) || HARMLESS_VARIABLE.test(variable)) continue
     const property = propertyOf(variable, keyOf(variable), unescaped(variables.take(variable) ?? ""))
     if (CLIENT_KEY.test(property.name)) continue
     const twin = found.get(property.name)
-    if (twin !== undefined && twin.value !== property.value) {
-      problems.push(`The variables ${twin.origin} and ${variable} give ${property.name} different values: remove one.`)
-    }
-    found.set(property.name, property)
+    found.set(property.name, twin === undefined ? property : chooseTwin(twin, property, settling))
   }
   return [...found.values()]
 }

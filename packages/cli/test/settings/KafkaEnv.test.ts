@@ -106,6 +106,16 @@ describe("with --kafka-env", () => {
     expect(Object.keys(broker).filter((name) => name.includes("jaas"))).toEqual([])
   })
 
+  it("prefers KAFKA_X to KAFKA_CFG_X, with a warning", () => {
+    const { values, warnings } = settledWith({
+      KAFKA_BROKER_ID: "3",
+      KAFKA_CFG_BROKER_ID: "4",
+      KAFKA_NUM_PARTITIONS: "5",
+      KAFKA_CFG_NUM_PARTITIONS: "6"
+    })
+    expect([values.nodeId, values.broker.get("num.partitions"), warnings.length]).toEqual([3, "5", 2])
+  })
+
   it("names harmless variables once", () => {
     expect(settledWith({ CLUSTER_ID: "abc", KAFKA_HEAP_OPTS: "-Xmx1g", KAFKA_JMX_PORT: "9999" }).warnings).toEqual([
       "These variables have no effect here: CLUSTER_ID, KAFKA_HEAP_OPTS, KAFKA_JMX_PORT."
@@ -115,7 +125,7 @@ describe("with --kafka-env", () => {
   it.each([
     [{ KAFKA_NODE_ID_COMMAND: "hostname" }, "KAFKA_NODE_ID_COMMAND holds a shell command"],
     [{ KAFKA_OPTS: "-Djavax.net.ssl.trustStore=/ca.jks" }, "KAFKA_OPTS sets javax.net.ssl.trustStore"],
-    [{ KAFKA_NODE_ID: "1", KAFKA_CFG_NODE_ID: "2" }, "KAFKA_CFG_NODE_ID and KAFKA_NODE_ID give node.id different"],
+    [{ KAFKA_SUPER_USERS: "User:a", KAFKA_CFG_SUPER_USERS: "User:b" }, "give super.users different values"],
     [{ KAFKA_SSL_KEY_CREDENTIALS: "creds" }, "KAFKA_SSL_KEY_CREDENTIALS file /etc/kafka/secrets/creds cannot be read"],
     [{ KAFKA_TLS_OUTSIDE_CLIENT_AUTH: "required" }, "a listener that this node does not have"],
     [
