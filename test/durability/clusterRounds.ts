@@ -15,6 +15,7 @@ import { ACCOUNTS_TOPIC, Bank } from "./cluster/Bank.ts"
 import { ACCOUNTS_PARTITIONS } from "./cluster/Books.ts"
 import { CLIENTS_PARTITIONS, CLIENTS_TOPIC, Clients } from "./cluster/Clients.ts"
 import { ask, described, makeTopic, makeWriters, statusOf, whole } from "./cluster/Cluster.ts"
+import { QUICK_SCRUB } from "./cluster/Damage.ts"
 import { compareDisks } from "./cluster/Disks.ts"
 import { drawFaults, FAULTS, type Fault, type FaultName } from "./cluster/Faults.ts"
 import { TOPIC } from "./cluster/Moves.ts"
@@ -205,7 +206,7 @@ const settled = async (nodes: Nodes, writers: ReadonlyArray<Writer>, clients: Cl
 
 export const clusterRounds = async (options: ClusterOptions): Promise<ClusterReport> => {
   const stall = options.faults.includes("stalledDisk") ? [`disk.stall.timeout.ms=${STALL_MS}`] : []
-  const args = [...BROKER, ...stall].flatMap((setting) => ["--set", setting])
+  const args = [...BROKER, ...QUICK_SCRUB, ...stall].flatMap((setting) => ["--set", setting])
   const nodes = await Nodes.make({ links: true, args, entry: FAULTY_NODE })
   const stopped = new AbortController()
   let hunt: Hunt | undefined

@@ -2,6 +2,7 @@
  * What can happen to a node or to the network: struck, standing for a while, and over.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { deleteFile, flipBit } from "./Damage.ts"
 import { laggingMove } from "./Moves.ts"
 import { NODES, type Nodes } from "./Nodes.ts"
 import { restore } from "./Restore.ts"
@@ -161,6 +162,8 @@ const stalledDisk: Make = (nodes, node, random, limits) => ({
 const MAKERS = {
   kill,
   wipe,
+  flipBit,
+  deleteFile,
   sleep,
   stop,
   isolate,

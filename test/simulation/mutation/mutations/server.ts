@@ -1,6 +1,7 @@
 /** Bugs of the server's shells and of what stands between them and the machines: sought in runs of the server's own layers. */
 
 import type { Mutation } from "../Mutation.ts"
+import { DAMAGE_MUTATIONS } from "./damage.ts"
 import { DISK_MUTATIONS } from "./disks.ts"
 import { SERVER_MOVE_MUTATIONS } from "./moves.ts"
 import { RESTORE_MUTATIONS } from "./restores.ts"
@@ -310,6 +311,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [],
     scene: "a node whose removal a snapshot passes over begins anew"
   },
+  ...DAMAGE_MUTATIONS,
   ...DISK_MUTATIONS,
   ...STATUS_MUTATIONS,
   ...RESTORE_MUTATIONS,

@@ -136,7 +136,7 @@ const startFindsIt =
     }
   }
 
-/** Node 3 is away, so node 2 alone holds what the leader has committed, and it loses the end of that. */
+/** Node 3 is away, so node 2 alone holds what the leader has committed, and it loses both ends of its log. */
 const neverAnswersLess = (scene: Scene): void => {
   const paths = fill(scene, [1, 2, 3])
   scene.cluster.node(3).crash("killed")
@@ -144,11 +144,14 @@ const neverAnswersLess = (scene: Scene): void => {
   scene.pass(100)
   const last = scene.partition(2, TOPIC)!.store.segments.files.at(-1)!.logPath
   scene.must("these records have a file of their own", !paths.includes(last))
-  restart(scene, 2, "crash", () => deleteFile(scene.cluster.node(2), last))
+  restart(scene, 2, "crash", () => {
+    for (const path of [paths[0]!, last]) deleteFile(scene.cluster.node(2), path)
+  })
   for (const how of ["stop", "crash"] as const) {
     restart(scene, 2, how)
     mustFail(scene, 2)
-    scene.must("its log ends where it did", scene.partition(2, TOPIC)!.logEndOffset === RECORDS + 2)
+    const { logStartOffset, logEndOffset } = scene.partition(2, TOPIC)!
+    scene.must("its log begins and ends where it did", logStartOffset === 0 && logEndOffset === RECORDS + 2)
   }
   scene.cluster.node(3).start()
   mustHeal(scene, [2], 3, RECORDS + 2)
@@ -165,7 +168,11 @@ const incompleteStaysSilent = (scene: Scene): void => {
   scene.pass(3_000)
   scene.must("one healthy replica of three elects no leader", !scene.partition(3, TOPIC)!.leads)
   const { hosting } = Context.get(scene.cluster.node(2).services!, Partitions).replication!
-  scene.must("it answers no promise", !hosting.promise(store.identity.topicId, 0, 1_000, () => {}))
+  let isAsked = true
+  scene.cluster.node(2).process!.call(() => {
+    isAsked = hosting.promise(store.identity.topicId, 0, 1_000, () => {})
+  })
+  scene.must("it answers no promise", !isAsked)
   scene.cluster.node(1).start()
   mustHeal(scene, [2], 3)
 }
@@ -303,7 +310,7 @@ export const DAMAGE_SCENES: ReadonlyArray<Play> = [
   three("two damaged replicas of three are copied again in turn", scrubFindsIt([1, 2, 3], [1, 2]), SCRUBBING),
   three("a start after a stop finds missing and short files", startFindsIt("stop")),
   three("a start after a crash finds missing and short files", startFindsIt("crash")),
-  three("a replica that has lost its last file keeps its position", neverAnswersLess),
+  three("a replica that has lost its first and last file keeps its position", neverAnswersLess),
   three("a replica with an incomplete log answers no promise, also after a restart", incompleteStaysSilent),
   three("damaged files are kept until the copy is complete", keptUntilCopied, SCRUBBING),
   three("damage is not sent to a follower", neverCopied),

@@ -36,7 +36,7 @@ export const recoverStore = (
   const saved = directoryExists ? savedFailure(noFiles()) : undefined
   let found: Found
   try {
-    found = withFiles(noFiles(), identity, recovered, directoryExists)
+    found = withFiles(noFiles(), identity, recovered, directoryExists, saved !== undefined)
   } catch (error) {
     const failure = unreadable(directory, error)
     recovered.placedAreSettled()
@@ -64,7 +64,8 @@ const withFiles = (
   segments: Segments,
   identity: PartitionIdentity,
   recovered: RecoveredStream,
-  directoryExists: boolean
+  directoryExists: boolean,
+  hasFailed: boolean
 ): Found => {
   const { context } = segments
   segments.directoryExists = directoryExists
@@ -74,9 +75,11 @@ const withFiles = (
   if (recovered.clean !== undefined) problem = restoreFiles(segments, recovered.clean)
   else if (directoryExists) problem = findFiles(segments, recovered, walFirst)
   segments.removeBelow(recovered.logStartOffset)
-  // A log start that moved because the first file is missing would make the other replicas delete those records, too.
+  // After a crash, a node alone starts its log at its first file: retention on a full disk may have had no room to note the start.
+  // With peers that would make the other replicas delete those records, too.
+  const keepsStart = context.hasPeers || hasFailed || recovered.clean !== undefined
   const firstHeld = segments.files.length > 0 ? segments.firstOffset : walFirst
-  const logStartOffset = context.hasPeers ? recovered.logStartOffset : Math.max(recovered.logStartOffset, firstHeld)
+  const logStartOffset = keepsStart ? recovered.logStartOffset : Math.max(recovered.logStartOffset, firstHeld)
   const store = makeStore(segments, identity, recovered, logStartOffset)
   problem ??= gapProblem(segments, recovered.logStartOffset, walFirst < 0 ? store.logEndOffset : walFirst)
   let failure: ReplicaFailure | undefined =

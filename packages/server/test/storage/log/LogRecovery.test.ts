@@ -1,3 +1,4 @@
+import { DiskError } from "@chronik-effect/server/io/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { Cause, Effect, Exit, Logger } from "effect"
 import { describe, expect, it } from "vitest"
@@ -162,6 +163,57 @@ describe("recovery of partition logs", () => {
         disk.damage("/data/partitions.checkpoint", 60, 4)
         const exit = yield* Effect.exit(start(disk.service))
         expect(Exit.isFailure(exit) && (Cause.squash(exit.cause) as Error).message).toContain("checkpoint is damaged")
+      })
+    ))
+
+  it("a replica that loses its last file keeps its log end, also when the WAL has forgotten the records", () =>
+    run(
+      Effect.gen(function* () {
+        const disk = new DiskFaulty(6)
+        const first = yield* start(disk.service, { hasPeers: true })
+        first.settler.begin()
+        const store = openStream(first, 1)
+        // The first round of the WAL is followed by a checkpoint in any case.
+        yield* pushOut(first, 2)
+        for (let i = 0; i < 100; i++) yield* appendWaiting(first, store, makeBatch({ records: 1, bytes: 9000 }))
+        yield* pushOut(first, 2)
+        const last = store.segments.files.at(-1)!
+        expect(last.endOffset).toBe(100)
+        const next = disk.crash(4).service
+        yield* first.close
+        next.remove(last.logPath)
+        for (const life of ["after the crash", "after a stop"]) {
+          const world = yield* start(next, { hasPeers: true })
+          const { logEndOffset, failure } = openStream(world, 1)
+          expect([logEndOffset, failure?.kind], life).toEqual([100, "damaged"])
+          yield* world.close
+        }
+      })
+    ))
+
+  it("a file that cannot be opened stops its replica only, and the next start has all records", () =>
+    run(
+      Effect.gen(function* () {
+        const disk = DiskMemory.make()
+        let world = yield* start(disk)
+        world.settler.begin()
+        const store = openStream(world, 1)
+        const log = new ModelLog()
+        for (let i = 0; i < 100; i++)
+          log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 9000 })))
+        yield* pushOut(world, 2)
+        const { logPath } = store.segments.files[0]!
+        yield* world.close
+        const open: typeof disk.open = (path, mode) => {
+          if (path === logPath) throw new DiskError({ operation: "open", path, code: "EIO" })
+          return disk.open(path, mode)
+        }
+        world = yield* start({ ...disk, open })
+        expect([1, 99].map((stream) => openStream(world, stream).failure?.kind)).toEqual(["broken", undefined])
+        yield* world.close
+        world = yield* start(disk)
+        expect(Buffer.compare(yield* readAll(openStream(world, 1), 0, 100, 50_000), log.from(0))).toBe(0)
+        yield* world.close
       })
     ))
 

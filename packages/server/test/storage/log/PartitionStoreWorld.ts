@@ -56,6 +56,7 @@ export interface World {
 }
 
 export interface WorldOptions {
+  readonly hasPeers?: boolean
   readonly dataDir?: string
   readonly chunkBytes?: number
   readonly warmBytes?: number
@@ -88,7 +89,9 @@ export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect
       ...(placedBytesMin === undefined ? {} : { placedBytesMin })
     }
     const layers = Layer.mergeAll(SettlerModule.layer, RetentionModule.layer({ checkIntervalMs: 300_000 })).pipe(
-      Layer.provideMerge(PartitionStoresModule.layer({ dataDir, decompress, ...limits })),
+      Layer.provideMerge(
+        PartitionStoresModule.layer({ dataDir, decompress, hasPeers: options.hasPeers === true, ...limits })
+      ),
       Layer.provideMerge(wal),
       Layer.provide(Layer.succeed(Disk, disk))
     )

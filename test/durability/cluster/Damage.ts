@@ -1,0 +1,83 @@
+/**
+ * A node is killed and comes back with a flipped bit in a segment file, or without that file. Its start or its scrub must find that,
+ * and the comparison of the disks at the end of the run reads every log.
+ */
+import { closeSync, globSync, openSync, readSync, rmSync, statSync, writeSync } from "node:fs"
+import { dirname } from "node:path"
+import { setTimeout as pause } from "node:timers/promises"
+import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { Effect } from "effect"
+import { ask, makeTopic, whole } from "./Cluster.ts"
+import type { Fault } from "./Faults.ts"
+import type { Nodes } from "./Nodes.ts"
+
+/** Flags of every node: a scrub pass takes about a second. */
+export const QUICK_SCRUB = ["log.scrub.interval.ms=1000", "log.scrub.bytes.per.second=200000000"]
+
+const TOPIC = "damaged"
+/** Large enough to go straight into a file: the other topics have files only late in a run. */
+const VALUE_BYTES = 300_000
+const WHOLE_MS_MAX = 120_000
+const FOUND_MS_MAX = 30_000
+
+const withTopic = new WeakSet<Nodes>()
+
+const writeFiles = async (nodes: Nodes): Promise<void> => {
+  if (!withTopic.has(nodes)) await makeTopic(nodes, TOPIC, 1)
+  withTopic.add(nodes)
+  await ask(nodes.bootstrap, (client) =>
+    Effect.gen(function* () {
+      const producer = yield* makeProducer(client, { idempotent: true })
+      for (let i = 0; i < 4; i++) yield* producer.send(TOPIC, 0, [{ value: new Uint8Array(VALUE_BYTES).fill(i) }])
+    })
+  )
+  // The damaged replica must not be one of only two that hold a record.
+  await whole(nodes.bootstrap, WHOLE_MS_MAX)
+}
+
+const flip = (path: string, random: Prng): void => {
+  // Not in the last batch, which a start would take for a torn write.
+  const position = random.below(Math.ceil(statSync(path).size / 2))
+  const file = openSync(path, "r+")
+  const byte = Buffer.alloc(1)
+  readSync(file, byte, 0, 1, position)
+  byte[0]! ^= 1 << random.below(8)
+  writeSync(file, byte, 0, 1, position)
+  closeSync(file)
+}
+
+const inodeOf = (path: string): number | undefined => statSync(path, { throwIfNoEntry: false })?.ino
+
+const damage =
+  (kind: string, harm: (path: string, random: Prng) => void) =>
+  (nodes: Nodes, node: number, random: Prng): Omit<Fault, "hit"> => {
+    const broker = nodes.processes[node]!
+    return {
+      kind,
+      text: `kill -9 node ${node + 1}, which comes back with a ${kind}`,
+      standsMs: 0,
+      wipes: true,
+      strike: async () => {
+        await writeFiles(nodes)
+        await broker.end("SIGKILL")
+      },
+      end: async () => {
+        const paths = globSync("topics/*-*.*/*.log", { cwd: broker.dataDir }).map((name) => `${broker.dataDir}/${name}`)
+        const filled = paths.sort().filter((path) => statSync(path).size > 0)
+        if (filled.length === 0) return broker.start()
+        const path = random.pick(filled)
+        const inode = inodeOf(dirname(path))
+        harm(path, random)
+        await broker.start()
+        // The directory is moved aside. It stays if the file was about to be deleted or written again anyway.
+        const endMs = performance.now() + FOUND_MS_MAX
+        while (inodeOf(dirname(path)) === inode && performance.now() < endMs) await pause(50)
+        const isOurs = path.includes(`/${TOPIC}-0.`)
+        if (isOurs && inodeOf(dirname(path)) === inode) throw new Error(`the ${kind} ${path} was not repaired`)
+      }
+    }
+  }
+
+export const flipBit = damage("flipped bit", flip)
+export const deleteFile = damage("deleted file", (path) => rmSync(path))

@@ -1,0 +1,119 @@
+/** Bugs in what happens to a replica that fails. Each has a scene of `server/scenes/damage.ts` that must see it. */
+import type { Edit, Mutation } from "../Mutation.ts"
+
+const seenBy =
+  (scene: string) =>
+  (name: string, file: string, find: string, replace: string, also: ReadonlyArray<Edit> = []): Mutation => ({
+    name,
+    rule: "failed replicas",
+    what: name,
+    file: `packages/${file}`,
+    find,
+    replace,
+    also,
+    seedsMax: 1,
+    sets: [],
+    scene
+  })
+
+const PLAN = "core/src/controller/ReassignmentPlan.ts"
+const LOG = "server/src/storage/log"
+const silent = seenBy("a replica with an incomplete log answers no promise, also after a restart")
+const kept = seenBy("damaged files are kept until the copy is complete")
+const afterCrash = seenBy("a start after a crash finds missing and short files")
+const position = seenBy("a replica that has lost its first and last file keeps its position")
+
+export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
+  seenBy("a leader whose file is damaged gives way, and a reader gets every record")(
+    "a read that finds damage fails no replica",
+    `${LOG}/PartitionStoreRead.ts`,
+    "if (segments.files.includes(file)) store.failIfDamaged(Cause.squash(exit.cause))",
+    ""
+  ),
+  seenBy("the scrub finds a damaged follower")(
+    "the scrub trusts recently written bytes",
+    "server/src/storage/cleaning/Scrub.ts",
+    "verifiesAll: true",
+    "verifiesAll: false"
+  ),
+  seenBy("a damaged leader of two replicas hands over")(
+    "a damaged leader keeps its partition",
+    "core/src/controller/Balance.ts",
+    "if (failureOf(this.#work, tracked, tracked.image.leader) !== undefined) return this.#candidates(tracked)[0]",
+    ""
+  ),
+  seenBy("two replicas that are damaged in different places both stay")(
+    "a damaged replica is replaced from a damaged leader",
+    PLAN,
+    "failureOf(partition.leader) === undefined && ",
+    "damaged?.node !== partition.leader && ",
+    [{ file: `packages/${PLAN}`, find: "damaged = counted.find(", replace: "damaged = counted.findLast(" }]
+  ),
+  seenBy("a damaged replica that is not needed acknowledges nothing")(
+    "a damaged replica keeps acknowledging",
+    "core/src/node/Hosting.ts",
+    "failure !== undefined && placed !== undefined && ",
+    "false && "
+  ),
+  seenBy("a new controller replaces a replica that was needed before")(
+    "a damaged replica is silent although the quorum needs it",
+    "core/src/node/Hosting.ts",
+    " && isSpare(placed, this.#self.node)",
+    ""
+  ),
+  seenBy("damage is not sent to a follower")(
+    "a leader sends old records unverified",
+    "server/src/replication/PartitionReplica.ts",
+    "isHistory || isRepeated",
+    "false"
+  ),
+  seenBy("an exception during a message fails that replica only")(
+    "a broken replica keeps running",
+    "core/src/node/ReplicaFailure.ts",
+    'failure?.kind === "broken" || ',
+    ""
+  ),
+  seenBy("a start after a stop finds missing and short files")(
+    "a start trusts the sizes in the checkpoint",
+    `${LOG}/FileRecovery.ts`,
+    "sizeOnDisk(segments.context, file.logPath)",
+    "file.size"
+  ),
+  afterCrash(
+    "a start misses a gap between two files",
+    `${LOG}/FileRecovery.ts`,
+    "isInner ? endProblem(file) : undefined",
+    "undefined"
+  ),
+  position(
+    "a missing first file moves the log start",
+    `${LOG}/LogRecovery.ts`,
+    "keepsStart ? recovered.logStartOffset : ",
+    ""
+  ),
+  position(
+    "a lost last file is taken for a torn write",
+    `${LOG}/PlacedRecovery.ts`,
+    "if (!store.deleted) store.mark(0)",
+    ""
+  ),
+  silent(
+    "a stopped replica answers promises",
+    "core/src/node/Hosting.ts",
+    " || hosted.replica.stopped) return false",
+    ") return false"
+  ),
+  silent("a restart forgets a failure", `${LOG}/PartitionStore.ts`, "saveFailure(this.segments, failure)", ""),
+  kept(
+    "damaged files are deleted before the copy is complete",
+    "server/src/replication/FailedReplicas.ts",
+    "? !adding.includes(node) :",
+    "? true :"
+  ),
+  kept(
+    "a start deletes damaged files by old metadata",
+    "server/src/replication/FailedReplicas.ts",
+    "image.offset >= at && ",
+    ""
+  )
+]
