@@ -65,6 +65,11 @@ export class ReplicaWatch {
     }
   }
 
+  /** A node that is starting already replicates, but its replicas cannot be seen yet: their logs may end anywhere. */
+  starting(node: number): void {
+    for (const [key, held] of this.#held) if (key.startsWith(`${node} `)) held.end = Number.POSITIVE_INFINITY
+  }
+
   wiped(node: number): void {
     for (const key of this.#held.keys()) if (key.startsWith(`${node} `)) this.#held.delete(key)
   }

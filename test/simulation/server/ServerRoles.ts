@@ -38,7 +38,11 @@ export class ServerRoles {
     const ran = takeRan()
     if (ran.length === 0) return
     for (const { node, lives, process, services } of this.#nodes) {
-      if (process === undefined || services === undefined || !ran.includes(process)) continue
+      if (process === undefined || !ran.includes(process)) continue
+      if (services === undefined) {
+        this.#watch.starting(node)
+        continue
+      }
       const seen = this.#seenOf(services)
       this.#atMetadata(node, lives, seen)
       if (this.#kernel.tracing) this.#traceStarts(node, seen)
