@@ -153,6 +153,8 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/network/KafkaListener.ts", "the period of the idle sweep"],
   ["packages/server/src/storage/cleaning/LogCleaner.ts", "the pause between rounds, and the brake on its I/O"],
   ["packages/server/src/storage/cleaning/Retention.ts", "the period of retention"],
+  ["packages/server/src/storage/cleaning/Scrub.ts", "the pause between passes, and the limit on its rate"],
+  ["packages/server/src/storage/log/PlacedRecovery.ts", "the delay that lets one block prove many large batches"],
   ["packages/server/src/storage/settling/Eraser.ts", "the time that what is deleted may still lie in the log"],
   ["packages/server/src/storage/settling/Settler.ts", "the pause before a full disk is tried again"],
   ["packages/server/src/replication/PartitionReplica.ts", "the pause before a log that refused is read again"],

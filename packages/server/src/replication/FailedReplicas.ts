@@ -59,7 +59,8 @@ export class FailedReplicas {
     if (failure === undefined) this.#forget(partition)
     else {
       this.#failed.set(partition.stream, partition)
-      this.#health.report({ ...keyOf(partition), message: `${failure.reason} ${outlook(failure, partition.replicas)}` })
+      const message = `${failure.reason} ${outlook(failure, partition.replicas)}`
+      if (!this.#context.isStarting) this.#health.report({ ...keyOf(partition), message })
     }
     const hosted = replication?.hosting.get(partition.topicId, partition.partition)
     if (replication === undefined || hosted?.shell.partition !== partition) return

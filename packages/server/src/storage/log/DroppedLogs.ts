@@ -158,6 +158,7 @@ export const removeDirectory = (
 
 export const sweepOrphans = (
   context: StoreContext,
+  stores: Map<number, PartitionStore>,
   recovering: Recovering,
   isKnown: (topicId: string) => boolean
 ): number => {
@@ -173,5 +174,9 @@ export const sweepOrphans = (
   }
   for (const [stream, { dropped }] of recovering.streams) if (!dropped) recovering.streams.delete(stream)
   recovering.directories.clear()
+  if (context.isStarting) {
+    context.isStarting = false
+    for (const store of stores.values()) store.announceFailure()
+  }
   return removed
 }

@@ -427,10 +427,16 @@ export class PartitionStore {
   fail(failure: ReplicaFailure): void {
     if (this.deleted || !isWorse(failure, this.failure)) return
     this.failure = failure
-    this.context.report(
-      `The replica of ${this.identity.topic}-${this.identity.partition} has failed. ${failure.reason}`
-    )
     saveFailure(this.segments, failure)
+    this.announceFailure()
+  }
+
+  /** Logs the failure, if there is one, and tells the owner. */
+  announceFailure(): void {
+    const { failure, context, identity } = this
+    if (failure === undefined) return
+    if (!context.isStarting)
+      context.report(`The replica of ${identity.topic}-${identity.partition} has failed. ${failure.reason}`)
     this.owner?.failureChanged?.()
   }
 

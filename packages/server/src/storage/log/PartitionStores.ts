@@ -178,7 +178,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     dropRemains: (partition, at) => {
       if (!stores.has(partition.stream)) dropRemains(context, recovering, partition, at)
     },
-    sweep: (isKnown) => sweepOrphans(context, recovering, isKnown),
+    sweep: (isKnown) => sweepOrphans(context, stores, recovering, isKnown),
     context,
     touchedIn: (segment) => touchedSegments.get(segment) ?? EMPTY,
     forgetSegment: (segment) => void touchedSegments.delete(segment),
@@ -243,6 +243,7 @@ const makeContext = Effect.fnUntraced(function* (
     disk,
     dataDirectory: options.dataDir,
     hasPeers: options.hasPeers === true,
+    isStarting: options.hasPeers === true,
     keptLogs: new Map(),
     directory: disk.join(options.dataDir, "topics"),
     handles,

@@ -44,6 +44,11 @@ export interface StoreContext {
   readonly dataDirectory: string
   /** Other nodes rely on where the logs here begin and end. */
   readonly hasPeers: boolean
+  /**
+   * With peers, until the sweep: the metadata may still list a topic whose files were deleted with it. So a failure takes effect at
+   * once, but is announced only afterwards.
+   */
+  isStarting: boolean
   /** By stream: the files of a failed replica that was removed by the metadata entry that ends at `at`. */
   readonly keptLogs: Map<number, { readonly path: string; readonly at: number }>
   /** `<data directory>/topics`. */
