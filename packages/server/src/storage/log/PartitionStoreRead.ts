@@ -348,7 +348,9 @@ class FileScan {
 
 const hasNotedEpoch = (store: PartitionStore, bytes: Uint8Array, pos: number): boolean => {
   const noted = store.epochs.epochAt(RecordBatch.baseOffset(bytes, pos))
-  return noted < 0 || noted === RecordBatch.partitionLeaderEpoch(bytes, pos)
+  const epoch = RecordBatch.partitionLeaderEpoch(bytes, pos)
+  // The list of epochs is bounded: its first entry also stands for those that it has forgotten.
+  return noted < 0 || noted === epoch || (noted === store.epochs.firstEpoch && epoch >= 0 && epoch < noted)
 }
 
 const readWal = (

@@ -1,3 +1,4 @@
+import { EPOCHS_MAX } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import { DiskError } from "@chronik-effect/server/io/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { Cause, Effect, Exit, Logger } from "effect"
@@ -149,6 +150,24 @@ describe("recovery of partition logs", () => {
         const again = openStream(world, 1)
         expect(again.logEndOffset).toBe(12)
         expect(Buffer.compare(yield* readAll(again, 0, 12, 50_000), log.from(0))).toBe(0)
+        yield* world.close
+      })
+    ))
+
+  it("records older than the oldest remembered leader epoch are not taken for damage", () =>
+    run(
+      Effect.gen(function* () {
+        const world = yield* start(DiskMemory.make())
+        world.settler.begin()
+        const store = openStream(world, 1)
+        const log = new ModelLog()
+        for (let i = 0; i < 100; i++)
+          log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 9000 })))
+        yield* pushOut(world, 2)
+        for (let epoch = 1; epoch <= EPOCHS_MAX; epoch++) while (!store.beginEpoch(epoch)) yield* world.wal.room
+        expect(store.epochs.firstEpoch).toBe(1)
+        expect(Buffer.from(yield* readAll(store, 0, 100, 20_000)).equals(log.from(0))).toBe(true)
+        expect(store.failure).toBeUndefined()
         yield* world.close
       })
     ))
