@@ -33,6 +33,8 @@ export interface RecoveryReport {
 
 /** The lost nodes may have held elections that the survivor never heard of, and clients ignore epochs below one that they have seen. */
 const EPOCH_GAP = 1_000
+/** They may also have given out producer IDs. If two producers share one, the batches of one pass for duplicates of the other's. */
+const PRODUCER_ID_GAP = 1_000_000_000
 
 const stateOf = (placed: PartitionImage, { node, directoryId }: ReplicaId): ReplicaState => {
   const { replicas, directories, adding, leader, isr } = placed
@@ -70,6 +72,7 @@ export const soleSurvivorImage = (
   return image.with({
     offset,
     clusterId,
+    nextProducerId: image.nextProducerId + PRODUCER_ID_GAP,
     topicsByName: HashMap.fromIterable(topics.map((topic) => [topic.name, topic])),
     topicsById: HashMap.fromIterable(topics.map((topic) => [topic.topicId, topic])),
     brokers: new Map(own === undefined ? [] : [[self.node, own]]),

@@ -81,3 +81,9 @@ test("the survivor holds every partition, stays in the cluster, and keeps ACLs a
   expect([...next.acls].map(([, acl]) => acl.principal)).toEqual(["User:a"])
   expect(next.scramCredentials("a", 1)?.iterations).toBe(4096)
 })
+
+test("producer IDs that the lost nodes gave out without the survivor are not given out again", () => {
+  const allocate: Command = { _tag: "AllocateProducerIds", nodeId: 2, count: 1_000 }
+  const lost = replay(image, allocate, 50).image
+  expect(soleSurvivorImage(image, SELF, "new", 100).nextProducerId).toBeGreaterThanOrEqual(lost.nextProducerId)
+})
