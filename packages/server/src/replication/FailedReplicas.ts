@@ -6,7 +6,7 @@ import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadat
 import type { ProblemKey } from "@chronik-effect/core/node/Problem.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import type { ProblemList } from "../observe/NodeHealth.ts"
-import { deleteKeptLog } from "../storage/log/DroppedLogs.ts"
+import { deleteKeptLog, salvageKeptLog } from "../storage/log/DroppedLogs.ts"
 import type { StoreContext } from "../storage/log/SegmentsContext.ts"
 import type { Partition } from "./Partition.ts"
 import type { Replication } from "./Replication.ts"
@@ -30,6 +30,10 @@ const outlook = ({ kind }: ReplicaFailure, replicas: number): string => {
 /** The copy on this node is counted again, which needs every batch verified; or the partition has settled on other nodes. */
 const isReplaced = ({ replicas, adding, target }: PartitionImage, node: number): boolean =>
   replicas.includes(node) ? !adding.includes(node) : target.length === 0
+
+/** Since `at`, a reset, an unclean election or `cluster recover` has given up the replicas that the copy was to come from. */
+const hasLostSource = ({ replicas, unclean, electedAt }: PartitionImage, node: number, at: number): boolean =>
+  electedAt > at && (unclean || (replicas.length === 1 && replicas[0] === node))
 
 const placeOf = (image: MetadataImage, stream: number): Place | undefined => {
   for (const { name, topicId, partitions } of image.topics()) {
@@ -78,8 +82,10 @@ export class FailedReplicas {
       // A start applies an old image first, in which the failed replica is still counted.
       const isDone = image.offset >= at && (placed === undefined || isReplaced(placed, this.#node))
       if (place !== undefined) this.#keep(stream, place, path)
-      if (!isDone) continue
-      deleteKeptLog(this.#context, stream)
+      if (place !== undefined && placed !== undefined && hasLostSource(placed, this.#node, at)) {
+        salvageKeptLog(this.#context, stream, `${place.topic}-${place.partition}`)
+      } else if (isDone) deleteKeptLog(this.#context, stream)
+      else continue
       this.#kept.delete(stream)
       if (place !== undefined && !this.#failed.has(stream)) this.#health.clear(keyOf(place))
     }

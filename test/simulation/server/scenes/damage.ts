@@ -2,12 +2,14 @@
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { resetPartition } from "@chronik-effect/server/client/kafka/ResetAdmin.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Scrub } from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import { Context, Effect } from "effect"
 import { deleteFile, flipBit, shortenFile } from "../FileDamage.ts"
 import { imageAt } from "../ServerWiping.ts"
+import { recoverOn } from "./recovery.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const TOPIC = "t"
@@ -296,6 +298,44 @@ const neverCopied = (scene: Scene): void => {
   scene.must("the follower has seen no damaged batch", scene.cluster.node(3).errors.length === 0)
 }
 
+/** Node 2 is being copied again when the other replicas are lost, so its damaged files are the best copy that is left. */
+const sourceIsLost =
+  (replicas: ReadonlyArray<number>, giveUp: (scene: Scene) => void) =>
+  (scene: Scene): void => {
+    const paths = fill(scene, replicas)
+    const node = scene.cluster.node(2)
+    flipBit(node, paths[0]!, 1_000)
+    scene.cluster.node(1).disk.refuse = (operation, path) =>
+      operation === "read" && path === paths[2] ? "ENOMEM" : undefined
+    scene.until("the copy has begun", () => keptOn(scene, 2).length === 1 && placed(scene).adding.includes(2))
+    scene.pass(200)
+    giveUp(scene)
+    scene.leaderOf(TOPIC)
+    restart(scene, 2, "crash")
+    scene.pass(2_000)
+    const { list } = node.disk.service
+    const salvaged = list("/data/topics").filter((name) => name.endsWith(".salvaged"))
+    const logs = salvaged.flatMap((name) => list(`/data/topics/${name}`)).filter((name) => name.endsWith(".log"))
+    scene.must("the damaged files are still there", logs.length === paths.length)
+    scene.must("the new replica has no problem", problemsOf(scene, 2) === "")
+  }
+
+const resetAfterLoss = (scene: Scene): void => {
+  const lost = scene.cluster.node(1)
+  lost.crash("killed")
+  lost.wipe()
+  lost.start()
+  scene.until("the partition is offline", () => scene.cluster.serves && placed(scene).leader === -1)
+  scene.must("it is reset", scene.ask("the reset", (kafka) => resetPartition(kafka, TOPIC, 0, true)).accepted)
+}
+
+const recoverAfterLoss = (scene: Scene): void => {
+  const survivor = scene.cluster.node(2)
+  for (const node of scene.cluster.nodes) node.crash("killed")
+  recoverOn(scene, survivor.disk, true)
+  survivor.start()
+}
+
 const three = (name: string, play: Play["play"], broker: Play["broker"] = {}): Play => ({
   name,
   nodes: 3,
@@ -313,6 +353,8 @@ export const DAMAGE_SCENES: ReadonlyArray<Play> = [
   three("a replica that has lost its first and last file keeps its position", neverAnswersLess),
   three("a replica with an incomplete log answers no promise, also after a restart", incompleteStaysSilent),
   three("damaged files are kept until the copy is complete", keptUntilCopied, SCRUBBING),
+  three("a reset keeps the files of a damaged replica", sourceIsLost([1, 2], resetAfterLoss), SCRUBBING),
+  three("a recovery keeps the files of a damaged replica", sourceIsLost([1, 2, 3], recoverAfterLoss), SCRUBBING),
   three("damage is not sent to a follower", neverCopied),
   {
     name: "a new controller replaces a replica that was needed before",

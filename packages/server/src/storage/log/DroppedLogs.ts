@@ -4,7 +4,7 @@
  * A directory is renamed at once and removed later (`Removals`). Of a replica that has left the promise stays, and the metadata offset at
  * which it did: in the directory's new name, in a frame of the WAL, and in checkpoints. `PartitionStores` owns the maps that are changed here.
  *
- * The directory of a failed replica is renamed too, and kept until `deleteKeptLog`.
+ * The directory of a failed replica is renamed too, and kept until `deleteKeptLog` or `salvageKeptLog`.
  */
 import { DiskError } from "../../io/Disk.ts"
 import {
@@ -140,6 +140,25 @@ export const deleteKeptLog = (context: StoreContext, stream: number): void => {
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     context.warn(`${path} stays until the next start. ${error.message}`)
+  }
+}
+
+/** The partition went on without the replicas that were to replace the kept files. They get a name that nothing deletes. */
+export const salvageKeptLog = (context: StoreContext, stream: number, partition: string): void => {
+  const { disk, directory, keptLogs } = context
+  const { path, at } = keptLogs.get(stream)!
+  keptLogs.delete(stream)
+  const salvaged = disk.join(directory, `${stream}.${at}.salvaged`)
+  try {
+    if (!disk.exists(path)) return
+    disk.rename(path, salvaged)
+    disk.syncDirectory(directory)
+    context.warn(
+      `The damaged files of ${partition} may hold records that the partition has lost. They stay in ${salvaged} until you delete them.`
+    )
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    context.warn(`Copy ${path} now: it may hold records that ${partition} has lost. ${error.message}`)
   }
 }
 
