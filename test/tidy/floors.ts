@@ -55,6 +55,7 @@ export const CLI_MAY_IMPORT: ReadonlyArray<string> = [
   `${SERVER}/config`,
   `${SERVER}/io/Compression.ts`,
   `${SERVER}/io/Crc.ts`,
+  `${SERVER}/io/DirectoryLock.ts`,
   `${SERVER}/io/NetClient.ts`,
   `${SERVER}/io/ScramKeys.ts`,
   `${SERVER}/observe/StartReport.ts`
@@ -62,6 +63,7 @@ export const CLI_MAY_IMPORT: ReadonlyArray<string> = [
 
 /** Who may import the whole server, and how. */
 export const CLI_SERVER_ENTRY: ReadonlyMap<string, "dynamic" | "static"> = new Map([
+  [`${CLI}/commands/ClusterRecover.ts`, "dynamic"],
   [`${CLI}/commands/Serve.ts`, "dynamic"],
   [`${CLI}/testing.ts`, "static"]
 ])
@@ -157,6 +159,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/storage/log/PlacedRecovery.ts", "the delay that lets one block prove many large batches"],
   ["packages/server/src/storage/settling/Eraser.ts", "the time that what is deleted may still lie in the log"],
   ["packages/server/src/storage/settling/Settler.ts", "the pause before a full disk is tried again"],
+  ["packages/server/src/storage/wal/DiskWatch.ts", "the period of its checks while the disk is busy or sick"],
   ["packages/server/src/replication/PartitionReplica.ts", "the pause before a log that refused is read again"],
   ["packages/server/src/peer/PeerLink.ts", "the pause between two connects, and the period of pings"],
   ["packages/server/src/peer/PeerLinks.ts", "the period in which silent connections are closed"],
