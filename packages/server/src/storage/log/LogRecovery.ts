@@ -76,8 +76,8 @@ const withFiles = (
   else if (directoryExists) problem = findFiles(segments, recovered, walFirst)
   segments.removeBelow(recovered.logStartOffset)
   // After a crash, a node alone starts its log at its first file: retention on a full disk may have had no room to note the start.
-  // With peers that would make the other replicas delete those records, too.
-  const keepsStart = context.hasPeers || hasFailed || recovered.clean !== undefined
+  // With peers that would make the other replicas delete those records, too. Retention never removes the directory.
+  const keepsStart = context.hasPeers || hasFailed || !directoryExists || recovered.clean !== undefined
   const firstHeld = segments.files.length > 0 ? segments.firstOffset : walFirst
   const logStartOffset = keepsStart ? recovered.logStartOffset : Math.max(recovered.logStartOffset, firstHeld)
   const store = makeStore(segments, identity, recovered, logStartOffset)

@@ -236,6 +236,34 @@ describe("recovery of partition logs", () => {
       })
     ))
 
+  it("a directory that is missing after a crash can be put back", () =>
+    run(
+      Effect.gen(function* () {
+        const first = new DiskFaulty(7)
+        let world = yield* start(first.service)
+        world.settler.begin()
+        const store = openStream(world, 1)
+        const log = new ModelLog()
+        for (let i = 0; i < 100; i++)
+          log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 9000 })))
+        yield* pushOut(world, 2)
+        log.add(append(store, makeBatch({ records: 1, bytes: 50 }))!)
+        yield* world.wal.flushed
+        const disk = first.crash(1).service
+        yield* world.close
+        const { directory } = store.segments
+        const list = (path: string) => disk.list(path).filter((name) => disk.join(path, name) !== directory)
+        world = yield* start({ ...disk, list })
+        expect(openStream(world, 1).failure?.kind).toBe("damaged")
+        yield* world.close
+        world = yield* start(disk)
+        const again = openStream(world, 1)
+        expect(again.logStartOffset).toBe(0)
+        expect(Buffer.compare(yield* readAll(again, 0, 101, 50_000), log.from(0))).toBe(0)
+        yield* world.close
+      })
+    ))
+
   it("a missing segment file is an error of reads that need it, and no offset is used twice", () =>
     run(
       Effect.gen(function* () {
