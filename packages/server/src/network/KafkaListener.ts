@@ -10,7 +10,7 @@
  * One supervised fiber sweeps all connections for idleness; a connection itself has neither fiber nor timer.
  */
 
-import { canonicalAddress } from "@chronik-effect/core/config/ConnectionOverrides.ts"
+import { canonicalHost } from "@chronik-effect/core/security/HostAddress.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Context, Deferred, Duration, Effect, Exit, Layer, type Scope } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
@@ -267,7 +267,7 @@ class Connections implements ConnectionHandler {
     const { connectionsMax, connectionsPerIpMax, overrides, listenerMax, descriptors } = this.limits()
     const open = this.all.size + this.turnedAway.size
     if (open >= connectionsMax) return `max.connections=${connectionsMax} are open already.`
-    const override = overrides?.size ? overrides.get(canonicalAddress(address) ?? "") : undefined
+    const override = overrides?.size ? overrides.get(canonicalHost(address)) : undefined
     if ((this.byAddress.get(address) ?? 0) >= (override ?? connectionsPerIpMax)) {
       return `max.connections.per.ip${override === undefined ? "" : ".overrides"}=${override ?? connectionsPerIpMax} are open already.`
     }
