@@ -51,6 +51,21 @@ it("challenges an unknown user like a known one, also after a restart", async ()
   expect(await challenges()).toEqual(await challenges())
 })
 
+it("rejects a SCRAM login whose user is removed between the challenge and the proof", async () => {
+  await using broker = await startBroker({ users: { root: "secret" }, adminPort: 0 })
+  const admin = connectAdmin({ address: broker.admin })
+  await admin.setPassword({ user: "alice", password: "secret" })
+  const { clientProof } = await vi.importActual<typeof ScramKeys>("../../src/io/ScramKeys.ts")
+  vi.mocked(ScramKeys.clientProof).mockImplementationOnce((...challenge) =>
+    Effect.andThen(
+      Effect.promise(() => admin.deleteUser({ user: "alice" })),
+      clientProof(...challenge)
+    )
+  )
+  const login = Effect.flatMap(open(broker.port), (one) => logIn(one, { user: "alice", password: "secret" }))
+  await expect(Effect.runPromise(Effect.scoped(login))).rejects.toThrow("the credentials have changed")
+})
+
 it("issues no delegation token for a node", async () => {
   await using broker = await startBroker({
     users: { alice: "secret" },
