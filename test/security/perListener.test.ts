@@ -15,6 +15,7 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { logIn } from "@chronik-effect/server/client/kafka/ClientLogin.ts"
 import { type Connection, connect } from "@chronik-effect/server/client/kafka/Connection.ts"
 import { makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import { readJavaStore } from "@chronik-effect/server/io/JavaStores.ts"
 import { makeCertificates } from "@chronik-effect/server/network/Certificates.ts"
 import { startBroker } from "chronik-effect/testing"
 import { Effect, Exit, Result, type Scope } from "effect"
@@ -221,7 +222,7 @@ describe("each listener has its own", () => {
       {
         "listener.name.b.max.connections": 1,
         "max.connections.per.ip": 0,
-        "max.connections.per.ip.overrides": "127.0.0.1:9"
+        "max.connections.per.ip.overrides": "[::FFFF:7f00:1]:9"
       }
     )
     const metadata: Use<unknown> = (connection) => connection.request(MetadataApi, { topics: [] })
@@ -254,6 +255,8 @@ it("gives the peer port the stores of the controller listener, else of the inter
   expect(await ofPeers({})).toEqual([serialOf("a-broker.pem"), true])
   expect(await ofPeers(inside)).toEqual([serialOf("b-broker.pem"), false])
   expect(await ofPeers({ ...inside, ...controller })).toEqual([serialOf("b-narrow.pem"), true])
+  const checksNames = { "listener.name.controller.ssl.endpoint.identification.algorithm": "https" }
+  expect(await ofPeers(checksNames)).toEqual([serialOf("a-broker.pem"), false])
 })
 
 it("renews a key store by AlterConfigs, rejects a bad one, and keeps the new one after a restart", async () => {
@@ -351,6 +354,12 @@ describe.skipIf(isMissing("openssl"))("stores", () => {
     expect(await accepts(broker.port, "ann.pem", "bob.pem")).toEqual([true, false])
     await using sameFile = await start({ ...keys, "ssl.truststore.location": path("node.jks") })
     expect(await accepts(sameFile.port, "ann.pem", "bob.pem")).toEqual([false, false])
+  })
+
+  it("in PKCS12 keep a certificate that is signed with RSA-PSS intact", () => {
+    run("openssl req -x509 -key node.pem -subj /CN=pss -sigopt rsa_padding_mode:pss -out pss.crt")
+    run("openssl pkcs12 -export -in pss.crt -inkey node.pem -out pss.p12 -passout pass:secret")
+    expect(readJavaStore("PKCS12", readFileSync(path("pss.p12")), "secret").certificates).toBe(read("pss.crt"))
   })
 
   it.skipIf(isMissing("keytool")).each(["JKS", "PKCS12"])(

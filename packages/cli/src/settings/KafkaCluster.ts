@@ -5,7 +5,7 @@
  */
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { parseJaas, parseJaasFile } from "@chronik-effect/core/config/Jaas.ts"
-import { type ListenerKey, parseListenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { clientAuthOf, type ListenerKey, parseListenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
 import { usesSasl, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
@@ -110,9 +110,21 @@ function nodePassword({ name }: KafkaListener, properties: Properties, { surroun
     .find((password) => password && !/\$\{.*\}/.test(password))
 }
 
+/** Without the listener that these keys name, the peer port would lack its protection. */
+function checkInterBroker(properties: Properties): void {
+  const named = properties.get("inter.broker.listener.name")
+  const protocol = properties.get(PEER_PROTOCOL)
+  const wanted = named ?? (protocol?.value.includes("SASL") ? protocol : undefined)
+  if (wanted === undefined || interBrokerListener(properties) !== undefined) return
+  throw usage(
+    `In ${wanted.origin}: ${wanted.name} is ${wanted.value}, but no listener has that name. Set inter.broker.listener.name to a name in listeners.`
+  )
+}
+
 /** The peer port carries what Kafka's controller listener and its inter-broker listener carry. */
 function protectPeerPort(controller: KafkaListener, properties: Properties, settling: Settling): void {
   const { draft, origins } = settling
+  checkInterBroker(properties)
   const interBroker = interBrokerListener(properties) ?? controller
   if (usesTls(controller.protocol) || usesTls(interBroker.protocol)) {
     draft.broker.set(PEER_PROTOCOL, "SSL")
@@ -121,6 +133,12 @@ function protectPeerPort(controller: KafkaListener, properties: Properties, sett
   if (draft.clusterSecretFile !== undefined) return
   const withLogin = [controller, interBroker].find(({ protocol }) => usesSasl(protocol))
   if (withLogin === undefined) {
+    const clientAuth = clientAuthOf({ text: (name) => properties.get(name)?.value.trim() }, controller)
+    if (clientAuth === "required" && properties.has("authorizer.class.name")) {
+      throw usage(
+        `authorizer.class.name is set, but the peer port accepts every trusted certificate as a node, so a client with one would bypass the ACLs. Give all nodes the same --cluster-secret-file (CHRONIK_CLUSTER_SECRET_FILE).`
+      )
+    }
     draft.peersWithoutSecret = true
     return
   }
@@ -153,9 +171,15 @@ function resolved(given: ReadonlyArray<KafkaProperty>, { surroundings }: Settlin
   return byName(given.map((property) => ({ ...property, value: resolve(property) })))
 }
 
+/** The broker configs so far, including those of `--set` and `CHRONIK_BROKER_*`, which override Kafka's properties. */
+const propertiesOfDraft = ({ draft, origins }: Settling): ReadonlyArray<KafkaProperty> =>
+  [...draft.broker]
+    .filter(([name]) => !MEMBERSHIP_KEYS.has(name))
+    .map(([name, value]) => ({ name, value, where: `"${name}"`, origin: origins.get(name) ?? "a flag" }))
+
 /** Runs after all other sources have been read, because `--peer` overrides Kafka's topology. */
 export function applyKafkaCluster(given: ReadonlyArray<KafkaProperty>, settling: Settling): void {
-  const properties = resolved(given, settling)
+  const properties = resolved([...given, ...propertiesOfDraft(settling)], settling)
   const voters = properties.get(VOTERS)
   const controller = controllerListener(properties)
   if (settling.draft.peers === undefined) {

@@ -3,7 +3,7 @@ import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefiniti
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { reviewBroker } from "@chronik-effect/server/config/BrokerReview.ts"
-import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
+import { listenersOf, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
 import { didYouMean } from "../args/Suggest.ts"
@@ -34,7 +34,7 @@ export function checkListeners(values: NodeConfigValues, settling: Settling): vo
     )
   }
   if (origins.has("tls-client-ca") && draft.broker.get("ssl.client.auth") === "required")
-    requireCertificatesWithSasl(values, settling)
+    applyClientCa(values, settling)
   const review = reviewBroker(values, settling.surroundings)
   if (Result.isFailure(review.listeners)) problems.push(review.listeners.failure)
   for (const { name, message } of review.problems) {
@@ -46,9 +46,16 @@ export function checkListeners(values: NodeConfigValues, settling: Settling): vo
     warnings.push(`These broker configs have no effect here: ${review.harmless.join(", ")}.`)
 }
 
-/** Unlike Kafka's `ssl.client.auth`, `--tls-client-ca` applies to SASL_SSL listeners too. */
-function requireCertificatesWithSasl(values: NodeConfigValues, { draft, origins }: Settling): void {
-  for (const { name, protocol } of Result.getOrElse(listenersOf(values, values.broker), () => [])) {
+/** Unlike Kafka's `ssl.client.auth`, `--tls-client-ca` applies to SASL_SSL listeners too, and needs a port with TLS. */
+function applyClientCa(values: NodeConfigValues, { draft, origins, problems }: Settling): void {
+  const listeners = Result.getOrElse(listenersOf(values, values.broker), () => [])
+  const peersUseTls = draft.broker.get("security.inter.broker.protocol")?.endsWith("SSL") === true
+  if (listeners.length > 0 && !peersUseTls && !listeners.some(({ protocol }) => usesTls(protocol))) {
+    problems.push(
+      "--tls-client-ca requires client certificates, but no listener uses TLS. Add one, as in --listener clients=0.0.0.0:9093,protocol=SSL."
+    )
+  }
+  for (const { name, protocol } of listeners) {
     const key = listenerKey(name, "ssl.client.auth")
     if (protocol !== "SASL_SSL" || draft.broker.has(key)) continue
     draft.broker.set(key, "required")

@@ -14,13 +14,10 @@ import { parseProperties } from "./Properties.ts"
 import { settingByName } from "./Setting.ts"
 import { attempt, type Settling } from "./Settling.ts"
 
+/** These also apply to listeners that another source gives, so they are always kept. */
+const ABOUT_LISTENERS = ["listener.security.protocol.map", "controller.listener.names"]
 /** The keys that say together where clients are served. */
-const LISTENER_KEYS = [
-  "listeners",
-  "advertised.listeners",
-  "listener.security.protocol.map",
-  "controller.listener.names"
-]
+const LISTENER_KEYS = ["listeners", "advertised.listeners", ...ABOUT_LISTENERS]
 
 /** One listener without protection is what a node has anyway: it is set like that one, so that a flag can say another port. */
 function applyListeners(all: ReadonlyMap<string, KafkaProperty>, source: string, { draft, origins }: Settling): void {
@@ -105,7 +102,10 @@ export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source
       settingByName.get(setting)!.read(value, where, draft)
       origins.set(setting, origin)
     }
-    if (name === "controller.listener.names" && value.trim() !== "") draft.broker.set(name, value.trim())
+    if (ABOUT_LISTENERS.includes(name) && value.trim() !== "") {
+      draft.broker.set(name, value.trim())
+      origins.set(name, origin)
+    }
     if (LISTENER_KEYS.includes(name)) continue
     if (isUnset(name, value)) continue
     attempt(settling, () => {

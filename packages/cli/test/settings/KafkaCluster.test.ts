@@ -81,6 +81,20 @@ it("checks host names on a TLS controller listener, unless an empty variable swi
   expect([checkOf({}), checkOf({ KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM: "" })]).toEqual(["https", undefined])
 })
 
+it("protects the peer port as --set overrides the file", () => {
+  const { broker } = settled([], { set: protocols("PLAINTEXT", "SSL") }).values
+  expect(broker.get("security.inter.broker.protocol")).toBe("SSL")
+  expect(() => settled([], { set: protocols("PLAINTEXT", "SASL_PLAINTEXT") })).toThrow("has no password")
+})
+
+it("needs a secret beside an authorizer if Kafka would identify nodes by their certificates", () => {
+  const lines = [protocols("PLAINTEXT", "SSL"), "authorizer.class.name=standard", "super.users=User:ANONYMOUS"]
+  const required = [...lines, "listener.name.controller.ssl.client.auth=required"]
+  expect(settled(lines).values.peersWithoutSecret).toBe(true)
+  expect(() => settled(required)).toThrow("would bypass the ACLs")
+  expect(settled(required, { "cluster-secret-file": "/secret" }).values.clusterSecret).toBeDefined()
+})
+
 it("prefers --cluster-secret-file and --peer", () => {
   const { clusterSecret } = settled([protocols("PLAINTEXT", "SASL_PLAINTEXT")], {
     "cluster-secret-file": "/secret"
@@ -96,6 +110,8 @@ it.each([
   [["process.roles=controller"], '"process.roles"'],
   [["process.roles=broker"], '"process.roles"'],
   [["node.id=4"], "does not list this node"],
+  [["inter.broker.listener.name=CLEINT"], "inter.broker.listener.name is CLEINT"],
+  [["inter.broker.listener.name=", "security.inter.broker.protocol=SASL_PLAINTEXT"], "no listener has that name"],
   [["listeners=CLIENT://:9092"], "needs a controller listener"],
   [[protocols("PLAINTEXT", "SASL")], "needs a controller listener"],
   [[protocols("PLAINTEXT", "SASL_PLAINTEXT")], "has no password"],

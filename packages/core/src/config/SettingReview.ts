@@ -137,7 +137,7 @@ const takeJaasFile = (values: Values, { listeners = [], surroundings }: Reviewed
   if (Result.isFailure(sections)) return fail(sections.failure)
   for (const { name } of withSasl) {
     const modules = sections.success.get(`${name.toLowerCase()}.KafkaServer`) ?? sections.success.get("KafkaServer")
-    if (modules === undefined) continue
+    if (modules === undefined || values.has(listenerKey(name, "sasl.jaas.config"))) continue
     const problem = modulesProblem(modules)
     if (problem !== undefined) return fail(problem)
     const users = [...jaasUsers(modules.filter((module) => module.name?.endsWith("PlainLoginModule")))]

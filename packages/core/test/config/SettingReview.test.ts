@@ -53,6 +53,8 @@ describe("JAAS", () => {
     }
     expect(usersBy({})).toEqual([{ in: "2" }, { all: "1" }, {}])
     expect(usersBy({ "listener.name.INSIDE.plain.sasl.jaas.config": "user_own=3" })[0]).toEqual({ own: "3" })
+    // The file must not add a key with a mechanism, which would win over this one.
+    expect(usersBy({ "listener.name.inside.sasl.jaas.config": "user_own=3" })[0]).toEqual({})
     expect(review({ "java.security.auth.login.config": "nowhere" }).problems[0]?.message).toContain(
       "nowhere is missing"
     )

@@ -63,13 +63,40 @@ export const listenersOf = (
 ): Result.Result<ReadonlyArray<ListenerSetting>, string> => {
   const { host, kafkaPort: port, advertised } = given
   const text = given.listeners === undefined ? broker.get("listeners")?.trim() : undefined
-  const alone: ListenerSetting = { name: DEFAULT_LISTENER, host, port, protocol: "PLAINTEXT", advertised }
+  // As in Kafka, the protocol map also applies to the default listener. `checkProtocols` rejects an invalid protocol.
+  const protocols = protocolMap(broker)
+  const protocol = SECURITY_PROTOCOLS.find((one) => one === protocols.get(DEFAULT_LISTENER)) ?? "PLAINTEXT"
+  const alone: ListenerSetting = { name: DEFAULT_LISTENER, host, port, protocol, advertised }
   const listeners = given.listeners ?? (text === undefined || text === "" ? [alone] : undefined)
-  const keyed = listeners === undefined ? keyedListeners(text!, broker) : Result.succeed(listeners)
+  const keyed = listeners === undefined ? keyedListeners(text!, broker) : checkProtocols(listeners, protocols)
   return Result.flatMap(keyed, (found) => {
     const told = given.listeners === undefined ? withAdvertised(found, broker) : Result.succeed(found)
     return Result.flatMap(told, checked)
   })
+}
+
+const protocolMap = (broker: ReadonlyMap<string, string>): ReadonlyMap<string, string> => {
+  const protocols = new Map<string, string>()
+  for (const pair of (broker.get("listener.security.protocol.map") ?? "").split(",")) {
+    const [name = "", protocol = ""] = pair.split(":").map((word) => word.trim().toUpperCase())
+    if (name !== "") protocols.set(name, protocol)
+  }
+  return protocols
+}
+
+/** A listener that is not given by `listeners` must have at least the protection that the protocol map names. */
+const checkProtocols = (
+  listeners: ReadonlyArray<ListenerSetting>,
+  protocols: ReadonlyMap<string, string>
+): Result.Result<ReadonlyArray<ListenerSetting>, string> => {
+  for (const { name, protocol } of listeners) {
+    const mapped = protocols.get(name) ?? protocol
+    if (isSecurityProtocol(mapped) && [usesTls, usesSasl].every((uses) => uses(protocol) || !uses(mapped))) continue
+    return Result.fail(
+      `listener.security.protocol.map gives ${name} the protocol ${mapped}, but that listener is ${protocol}. Give it the same protocol in both places.`
+    )
+  }
+  return Result.succeed(listeners)
 }
 
 interface Entry {
@@ -102,11 +129,7 @@ const keyedListeners = (
   broker: ReadonlyMap<string, string>
 ): Result.Result<ReadonlyArray<ListenerSetting>, string> =>
   Result.flatMap(entriesOf("listeners", text), (entries) => {
-    const protocols = new Map<string, string>()
-    for (const pair of (broker.get("listener.security.protocol.map") ?? "").split(",")) {
-      const [name = "", protocol = ""] = pair.split(":").map((word) => word.trim().toUpperCase())
-      if (name !== "") protocols.set(name, protocol)
-    }
+    const protocols = protocolMap(broker)
     const controllers = namesIn(broker.get("controller.listener.names"))
     const listeners: Array<ListenerSetting> = []
     for (const { name, host, port } of entries) {

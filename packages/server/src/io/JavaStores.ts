@@ -34,6 +34,14 @@ forge.pki.oids["2.16.840.1.113894.746875.1.1"] = TRUSTED
 
 const derOf = (value: forge.asn1.Asn1): Buffer => Buffer.from(forge.asn1.toDer(value).getBytes(), "latin1")
 
+/** The library re-encodes the signature algorithm, wrongly for RSA-PSS. The signed part has the original (RFC 5280, 4.1.1.2). */
+const certificateAsn1 = (certificate: forge.pki.Certificate): forge.asn1.Asn1 => {
+  const whole = forge.pki.certificateToAsn1(certificate)
+  const [signed, , signature] = whole.value as Array<forge.asn1.Asn1>
+  const algorithm = (signed!.value as Array<forge.asn1.Asn1>).find(({ type }) => type === forge.asn1.Type.SEQUENCE)
+  return { ...whole, value: [signed!, algorithm!, signature!] }
+}
+
 const openPkcs12 = (bytes: Buffer, password: string): forge.pkcs12.Pkcs12Pfx => {
   const parsed = () => forge.asn1.fromDer(bytes.toString("latin1"))
   try {
@@ -54,7 +62,7 @@ const readPkcs12 = (bytes: Buffer, password: string): JavaStore => {
   const key = bags.find(({ type }) => type === pki.oids.keyBag || type === pki.oids.pkcs8ShroudedKeyBag)
   // The library decodes RSA and leaves every other algorithm as ASN.1.
   const pem = (some: typeof bags) =>
-    some.map(({ cert, asn1 }) => certificatePem(derOf(cert ? pki.certificateToAsn1(cert) : asn1))).join("")
+    some.map(({ cert, asn1 }) => certificatePem(derOf(cert ? certificateAsn1(cert) : asn1))).join("")
   const isTrusted = ({ attributes }: forge.pkcs12.Bag) =>
     key === undefined || TRUSTED in attributes || "localKeyId" in attributes
   return {

@@ -36,11 +36,14 @@ export const hasCertificate = (config: NodeConfigShape): boolean => hasKeyStore(
 const listenerOfPeers = (config: NodeConfigShape): string | undefined => {
   const { broker } = config
   const named = ["controller.listener.names", "inter.broker.listener.name", "security.inter.broker.protocol"]
-  const hasOwnStore = (name: string) =>
-    [...broker.staticValues.keys()].some((key) => key.startsWith(listenerKey(name, "ssl.")) && key.includes("store."))
+  const tlsKeysOf = (name: string) =>
+    [...broker.staticValues.keys()].filter((key) => key.startsWith(listenerKey(name, "ssl.")))
+  const hasOwnStore = (name: string) => tlsKeysOf(name).some((key) => key.includes("store."))
   const candidates = named.flatMap((key) => listElements(broker.text(key) ?? ""))
   const served = candidates.find((name) => config.listeners.some((one) => one.name === name.toUpperCase()))
-  return candidates.find(hasOwnStore) ?? (hasKeyStore(config) ? served : firstWithTls(config))
+  // The peer port requires certificates in any case, so `ssl.client.auth` is no reason to choose a listener.
+  const tuned = candidates.find((name) => tlsKeysOf(name).some((key) => !key.endsWith("client.auth")))
+  return candidates.find(hasOwnStore) ?? (hasKeyStore(config) ? (tuned ?? served) : firstWithTls(config))
 }
 
 /** For ports that are not listeners. `required` is the peer port; the others use the stores of the first listener with TLS. */

@@ -1,0 +1,35 @@
+/** Protections that are configured in one source and could be lost in combination with another. */
+import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
+import * as Result from "effect/Result"
+import { expect, it } from "vitest"
+import { restrictsClients } from "../../src/settings/Protection.ts"
+import { settledWith } from "./Settle.ts"
+
+const MAP = "listener.security.protocol.map"
+
+const valuesOf = (file: string, flags: Record<string, string>) =>
+  settledWith({}, { "server.properties": file }, { config: "server.properties", ...flags }).values
+
+it.each([
+  [`${MAP}=PLAINTEXT:SASL_SSL`, {}],
+  [`${MAP}=PLAINTEXT:SASL_SSL\nadvertised.listeners=PLAINTEXT://kafka:9092`, {}],
+  ["listeners=PLAINTEXT://:9092", { set: `${MAP}=PLAINTEXT:SASL_SSL` }],
+  [`${MAP}=PLAINTEXT:PLAINTEXT,SSL:SASL_SSL\nlisteners=PLAINTEXT://:9092`, { set: "listeners=SSL://:9093" }]
+])("obeys the protocol map with %j and %j", (file, flags) => {
+  const values = valuesOf(file, flags)
+  expect(Result.getOrThrow(listenersOf(values, values.broker)).map(({ protocol }) => protocol)).toEqual(["SASL_SSL"])
+  expect(restrictsClients(values)).toBe(true)
+})
+
+it("rejects a --listener that is weaker than the protocol map says", () => {
+  const file = `listeners=OUTSIDE://:9092\n${MAP}=OUTSIDE:SSL`
+  expect(() => valuesOf(file, { listener: "outside=0.0.0.0:9093" })).toThrow("gives OUTSIDE the protocol SSL")
+  expect(valuesOf(file, { listener: "outside=0.0.0.0:9093,protocol=SASL_SSL" }).listeners).toHaveLength(1)
+})
+
+it("rejects --tls-client-ca if no port uses TLS", () => {
+  const flags = { "tls-cert": "broker.pem", "tls-client-ca": "ca.pem" }
+  expect(() => valuesOf("", flags)).toThrow("no listener uses TLS")
+  expect(restrictsClients(valuesOf("listeners=SSL://:9093", flags))).toBe(true)
+  expect(valuesOf("security.inter.broker.protocol=SSL", flags).broker.get("ssl.truststore.location")).toBe("ca.pem")
+})
