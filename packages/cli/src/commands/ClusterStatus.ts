@@ -95,11 +95,12 @@ const rejectionOf = ({ leader, replicas, inSync }: PartitionTrouble): string =>
     ? `no leader; replicas on ${replicas.join(", ")}`
     : `rejects writes; leader ${leader}, in sync: ${inSync.join(", ")}`
 
+/** Both lists are empty while a failed replica is removed and not yet added again. */
 const changeOf = ({ adding, removing }: Move): string =>
   [
     ...(adding.length === 0 ? [] : [`moves to ${adding.join(", ")}`]),
     ...(removing.length === 0 ? [] : [`leaves ${removing.join(", ")}`])
-  ].join(", ")
+  ].join(", ") || "is being reassigned"
 
 const some = <A>(all: ReadonlyArray<A>, line: (one: A) => string): ReadonlyArray<string> => [
   ...all.slice(0, SHOWN_MAX).map((one) => `  ${line(one)}`),

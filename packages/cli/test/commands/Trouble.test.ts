@@ -163,6 +163,14 @@ describe("a topic of which one partition moves", () => {
     expect(code).toBe(1)
   })
 
+  it("is described by the status while it neither adds nor removes a replica", async () => {
+    const partitions = [{ partitionIndex: 0, replicas: [1], addingReplicas: [], removingReplicas: [] }]
+    await using cluster = await startCluster(({ apiKey }) =>
+      apiKey === ListPartitionReassignmentsApi.key ? { topics: [{ name: "t", partitions }] } : undefined
+    )
+    expect((await cluster.run("cluster", "status")).stdout).toContain("  t-0  is being reassigned\n")
+  })
+
   it("names the partition that is sent elsewhere", async () => {
     await using cluster = await startCluster(moving)
     const { stdout } = await cluster.run("cluster", "reassign", "t", "--partition", "0", "--replicas", "1")

@@ -41,12 +41,15 @@ export type PromiseReply = (
 ) => void
 
 export interface HostingPorts<D, S extends ReplicaShell<D>> {
-  /** The log of a replica as it is here. `anew`: what a former life of it left on disk is no longer its own. */
+  /**
+   * The log of a replica as it is here. `anew`: what a former life of it left on disk is no longer its own.
+   * Undefined: the log cannot be created. The node then has no replica, and asks again when the partition changes.
+   */
   readonly open: (
     topic: TopicImage,
     partition: PartitionImage,
     anew: boolean
-  ) => { readonly shell: S; readonly recovered: RecoveredReplica }
+  ) => { readonly shell: S; readonly recovered: RecoveredReplica } | undefined
   /** The replica is complete, and its shell may be called from now on. */
   readonly opened: (hosted: HostedReplica<D, S>) => void
   /** The metadata offset at which the log that the disk held at the start began or was dropped; 0 when nothing says so. */
@@ -181,10 +184,12 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     if (since > this.#image.offset) return
     this.#since.set(key, since)
     let hosted = before ?? this.#open(topic, partition)
+    if (hosted === undefined) return
     const addedAt = addedAtOf(partition, node) ?? 0
     if (since < addedAt && (hosted === before || comparePoints(hosted.replica.position, ORIGIN) > 0)) {
       this.#drop(topic.topicId, partition.partition, addedAt - 1)
       hosted = this.#open(topic, partition)
+      if (hosted === undefined) return
     }
     // A reset makes a node the leader without making it a learner first.
     const isAdded = partition.adding.includes(node) || (partition.unclean && partition.leader === node)
@@ -198,10 +203,12 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     if (early !== undefined) this.receive(early)
   }
 
-  #open(topic: TopicImage, partition: PartitionImage): HostedReplica<D, S> {
+  #open(topic: TopicImage, partition: PartitionImage): HostedReplica<D, S> | undefined {
     const { topicId } = topic
     const key = partitionKey(topicId, partition.partition)
-    const { shell, recovered } = this.#ports.open(topic, partition, this.#dropped.has(key))
+    const log = this.#ports.open(topic, partition, this.#dropped.has(key))
+    if (log === undefined) return undefined
+    const { shell, recovered } = log
     const promised = Math.max(recovered.promised, this.#promised.get(key) ?? 0)
     const found = { ...recovered, promised, lastSequence: this.#dropped.get(key) ?? 0 }
     const replica = new Replica<D>(this.#self, topicId, partition.partition, found, this.#options, this)

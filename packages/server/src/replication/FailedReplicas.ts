@@ -5,6 +5,7 @@
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { ProblemKey } from "@chronik-effect/core/node/Problem.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
+import type { DiskError } from "../io/Disk.ts"
 import type { ProblemList } from "../observe/NodeHealth.ts"
 import { deleteKeptLog, salvageKeptLog } from "../storage/log/DroppedLogs.ts"
 import type { StoreContext } from "../storage/log/SegmentsContext.ts"
@@ -50,6 +51,8 @@ export class FailedReplicas {
   /** By stream: failed replicas, and partitions whose files are kept. */
   readonly #failed = new Map<number, Partition>()
   readonly #kept = new Map<number, Place>()
+  /** By stream: replicas that cannot be created. */
+  readonly #blocked = new Map<number, Place>()
 
   constructor(node: number, context: StoreContext, health: ProblemList) {
     this.#node = node
@@ -73,9 +76,26 @@ export class FailedReplicas {
     replication.wake()
   }
 
+  block(stream: number, place: Place, { message: cause }: DiskError): void {
+    this.#blocked.set(stream, place)
+    const message = `The replica cannot be created, because its old directory cannot be moved aside. ${cause} Correct the mount or the permissions, then restart the node.`
+    this.#health.report({ ...keyOf(place), message })
+  }
+
+  /** The replica exists now, or no longer belongs on this node. */
+  unblock(stream: number): void {
+    const place = this.#blocked.get(stream)
+    if (place === undefined) return
+    this.#blocked.delete(stream)
+    if (!this.#failed.has(stream)) this.#health.clear(keyOf(place))
+  }
+
   /** After each change of the metadata, and once at the start. */
   applied(image: MetadataImage): void {
     for (const partition of this.#failed.values()) if (partition.store.deleted) this.#forget(partition)
+    for (const [stream, { topicId, partition }] of this.#blocked) {
+      if (!image.topicById(topicId)?.partitions[partition]?.replicas.includes(this.#node)) this.unblock(stream)
+    }
     for (const [stream, { at, path }] of this.#context.keptLogs) {
       const place = this.#kept.get(stream) ?? placeOf(image, stream)
       const placed = place && image.topicById(place.topicId)?.partitions[place.partition]
@@ -93,13 +113,14 @@ export class FailedReplicas {
 
   #keep(stream: number, place: Place, path: string): void {
     this.#kept.set(stream, place)
-    if (this.#failed.has(stream)) return
+    if (this.#failed.has(stream) || this.#blocked.has(stream)) return
     const message = `The replica failed and is being copied again from the leader. Its old files stay in ${path} until the copy is complete.`
     this.#health.report({ ...keyOf(place), message })
   }
 
   #forget(partition: Partition): void {
     this.#failed.delete(partition.stream)
-    if (!this.#context.keptLogs.has(partition.stream)) this.#health.clear(keyOf(partition))
+    const isPending = this.#context.keptLogs.has(partition.stream) || this.#blocked.has(partition.stream)
+    if (!isPending) this.#health.clear(keyOf(partition))
   }
 }

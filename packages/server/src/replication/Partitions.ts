@@ -18,6 +18,7 @@ import type { HostedReplica } from "@chronik-effect/core/node/HostedReplica.ts"
 import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Context, Deferred, Effect, Exit, Layer, Queue, Scope } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
+import { DiskError } from "../io/Disk.ts"
 import { monotonicMicros } from "../io/Turn.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
@@ -211,6 +212,23 @@ class Hosted {
     return partition
   }
 
+  /** With peers. Undefined if the directory of an earlier replica cannot be moved aside, which must not affect other partitions. */
+  tryOpen(topic: TopicImage, image: PartitionImage): Partition | undefined {
+    try {
+      const partition = this.open(topic, image)
+      this.#failures.unblock(image.stream)
+      return partition
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      this.#failures.block(
+        image.stream,
+        { topic: topic.name, topicId: topic.topicId, partition: image.partition },
+        error
+      )
+      return undefined
+    }
+  }
+
   #failureChanged(partition: Partition): void {
     this.#failures.changed(partition, this.replication)
     const isOffline = this.replication === undefined && partition.store.failure?.kind === "broken"
@@ -385,7 +403,9 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
     report: (sentence) => void runFork(Effect.logError(sentence)),
     ports: {
       open: (topic, partition) => {
-        const shell = new PartitionReplica(hosting.open(topic, partition), parts)
+        const opened = hosting.tryOpen(topic, partition)
+        if (opened === undefined) return undefined
+        const shell = new PartitionReplica(opened, parts)
         return { shell, recovered: recoveredReplica(shell.partition.store) }
       },
       opened: (hosted) =>

@@ -336,6 +336,22 @@ const recoverAfterLoss = (scene: Scene): void => {
   survivor.start()
 }
 
+/** As with a directory that is a mount point, or in a read-only parent. */
+const cannotMoveAside = (scene: Scene): void => {
+  const paths = fill(scene, [1, 2, 3])
+  const node = scene.cluster.node(3)
+  const { directory } = scene.partition(3, TOPIC)!.store.segments
+  node.disk.refuse = (operation, path) => (operation === "rename" && path === directory ? "EBUSY" : undefined)
+  flipBit(node, paths[1]!, 1_000)
+  scene.until("the controller adds the replica again", () => placed(scene).adding.includes(3))
+  scene.pass(500)
+  const problem = problemsOf(scene, 3)
+  scene.must(`the node reports the cause, not "${problem}"`, problem.includes(`rename ${directory}: EBUSY`))
+  scene.finish("a write", send(scene, RECORDS))
+  restart(scene, 3, "stop")
+  mustHeal(scene, [3], 3, RECORDS + 1)
+}
+
 const three = (name: string, play: Play["play"], broker: Play["broker"] = {}): Play => ({
   name,
   nodes: 3,
@@ -355,6 +371,7 @@ export const DAMAGE_SCENES: ReadonlyArray<Play> = [
   three("damaged files are kept until the copy is complete", keptUntilCopied, SCRUBBING),
   three("a reset keeps the files of a damaged replica", sourceIsLost([1, 2], resetAfterLoss), SCRUBBING),
   three("a recovery keeps the files of a damaged replica", sourceIsLost([1, 2, 3], recoverAfterLoss), SCRUBBING),
+  three("a directory that cannot be moved aside is reported, and a restart heals it", cannotMoveAside, SCRUBBING),
   three("damage is not sent to a follower", neverCopied),
   {
     name: "a new controller replaces a replica that was needed before",

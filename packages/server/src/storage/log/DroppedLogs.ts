@@ -76,7 +76,9 @@ export const deleteStore = (
     }
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
-    context.report(`The directory of a deleted topic stays until the next start. ${error.message}`)
+    context.report(
+      `The old directory of ${identity.topic}-${identity.partition} stays until the next start. ${error.message}`
+    )
   }
 }
 
