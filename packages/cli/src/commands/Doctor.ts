@@ -71,9 +71,21 @@ const brokers = (client: KafkaClient, asked: ReadonlyArray<{ readonly host: stri
 /** Kinds of problems that leave the cluster serving and need no action here. `brokers` reports an unreachable broker. */
 const WARNING_KINDS: ReadonlySet<string> = new Set(["down", "unreachable", "voters-changing"])
 
+/** Per node and kind. A node that has lost its files has one problem per partition. */
+const PROBLEMS_SHOWN_MAX = 5
+
+export const problemFindings = (problems: ClusterHealth["problems"]): ReadonlyArray<Finding> =>
+  [...Map.groupBy(problems, ({ node, kind }) => `${node}/${kind}`).values()].flatMap((alike) => {
+    const { node, kind } = alike[0]!
+    const lines = alike.slice(0, PROBLEMS_SHOWN_MAX).map(describeProblem)
+    const more = alike.length - lines.length
+    if (more > 0) lines.push(`Node ${node}, ${kind}: ${more} more. "cluster status --json" lists all of them.`)
+    return lines.map(WARNING_KINDS.has(kind) ? warning : problem)
+  })
+
 const health = ({ controller, problems, trouble }: ClusterHealth): ReadonlyArray<Finding> => [
   ...(controller < 0 ? [problem(NO_CONTROLLER)] : []),
-  ...problems.map((found) => (WARNING_KINDS.has(found.kind) ? warning : problem)(describeProblem(found))),
+  ...problemFindings(problems),
   ...Array.from(
     Map.groupBy(trouble, ({ topic }) => topic),
     ([topic, partitions]) => {
