@@ -101,7 +101,7 @@ export const readCheckpoint = (disk: Disk["Service"], directory: string): Checkp
     throw new StorageError({
       path,
       reason:
-        "the checkpoint is damaged or of another version. Restore the file from a backup or this replica from its peers"
+        "the checkpoint is damaged or of another version. Do not replace it with an older copy. In a cluster, start this node with an empty data directory. On a single node, restore the whole data directory from a backup."
     })
   }
   return decode(new Input(bytes), view.getUint32(0, true))

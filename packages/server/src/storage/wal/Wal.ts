@@ -33,7 +33,8 @@ export class WalFailed extends Data.TaggedError("WalFailed")<{ readonly reason: 
  */
 export class WalCorrupt extends Data.TaggedError("WalCorrupt")<{ readonly path: string; readonly reason: string }> {
   override get message() {
-    return `The write-ahead log is damaged at ${this.path}: ${this.reason}. Replace the disk, format the data directory anew and let the node rejoin.`
+    const reason = this.reason.endsWith(".") ? this.reason : `${this.reason}.`
+    return `The write-ahead log is damaged at ${this.path}: ${reason} Check the disk. In a cluster, start this node with an empty data directory. On a single node, restore the whole data directory from a backup.`
   }
 }
 
