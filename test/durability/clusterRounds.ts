@@ -216,6 +216,7 @@ export const clusterRounds = async (options: ClusterOptions): Promise<ClusterRep
     await makeTopic(nodes, TOPIC, options.partitions)
     await makeTopic(nodes, CLIENTS_TOPIC, CLIENTS_PARTITIONS)
     const writers = await makeWriters(nodes, TOPIC, options.partitions, PACE_MS)
+    for (const writer of writers) writer.expectsSickDisks = options.faults.some((fault) => fault.endsWith("Disk"))
     const clients = new Clients(nodes.bootstraps)
     await makeTopic(nodes, ACCOUNTS_TOPIC, ACCOUNTS_PARTITIONS)
     const { seed } = options

@@ -34,6 +34,8 @@ export class Writer {
   leader = -1
   #leaderEpoch = -1
   leaderChanges = 0
+  /** Set in hunts with full or stalled disks, where KAFKA_STORAGE_ERROR passes too. */
+  expectsSickDisks = false
   /** By node: its last answer. */
   readonly said = new Map<number, string>()
   readonly #producer: ProducerIdentity
@@ -164,7 +166,8 @@ class Question {
       this.#writer.leader = node
       return this.#end(() => this.#settle(baseOffset))
     }
-    if (!PASSING.has(errorCode)) {
+    const isSickDisk = errorCode === ErrorCode.KAFKA_STORAGE_ERROR && this.#writer.expectsSickDisks
+    if (!PASSING.has(errorCode) && !isSickDisk) {
       const { topic, partition } = this.#writer.target
       const what = `node ${node + 1} refuses record ${this.#writer.offsets.length} of ${topic}-${partition}`
       return this.#end(() => this.#fail(new Error(`${what} with ${errorName(errorCode)}`)))
