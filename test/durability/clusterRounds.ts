@@ -141,7 +141,7 @@ class Hunt {
   }
 
   async #recovers(faults: ReadonlyArray<Fault>): Promise<void> {
-    const mustBeWhole = faults.some(({ wipes }) => wipes) || this.#random.chance(0.5)
+    const mustBeWhole = faults.some(({ wipes, isAlone }) => wipes || isAlone) || this.#random.chance(0.5)
     if (mustBeWhole) await whole(this.#nodes.bootstrap, WHOLE_MS_MAX)
     if (!this.#random.chance(0.3)) return
     await this.#clients.flows(GROUPS_MS_MAX)

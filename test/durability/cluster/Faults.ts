@@ -18,7 +18,7 @@ export interface Fault {
   readonly standsMs: number
   /** A disk is gone: the next fault waits until everything is copied again. */
   readonly wipes: boolean
-  /** It needs the other nodes, so no second fault comes with it. */
+  /** It needs the other nodes, so no second fault comes with it, and the next one waits until it has rejoined. */
   readonly isAlone?: true
   readonly strike: () => Promise<void>
   readonly end: () => Promise<void>

@@ -324,7 +324,7 @@ export class Elections {
       election,
       live.filter(({ node }) => !election.asked.has(node))
     )
-    const everybody = live.every(({ node }) => election.positions.has(node))
+    const everybody = live.every(({ node }) => election.positions.has(node) || this.#isPassedOver(tracked, node))
     const needed = this.#needed(tracked)
     const isWhole = needed === majorityOf(counted.length)
     // Who answered before he was given up may be ahead of all that are left, by what was never committed.
@@ -486,6 +486,8 @@ export class Elections {
       this.#clock.enter(next, tracked)
       election.round = next
       next.settled ||= round.settled
+      // The grace ended together with the round. A replica that is alive and does not answer would never bring another review.
+      if (round.settled) this.#work.urgent.add(tracked)
       this.#ask(
         tracked,
         election,

@@ -29,11 +29,13 @@ export const followOwnDisk = Effect.fnUntraced(function* (
 
   const handOver = (): boolean => {
     const { configuration, endOffsetOf } = quorum()
+    // A stalled leader applies nothing, so its image would not show that another node has recovered.
+    const isKnownSick = (node: number) => wal.problem() !== "stalled" && isSick(image().brokers, node)
     const healthy = configuration.voters.filter(
       (voter) =>
         voter.node !== host.node &&
         peers.isConnected(voter.node) &&
-        !isSick(image().brokers, voter.node) &&
+        !isKnownSick(voter.node) &&
         (endOffsetOf(voter) ?? 0) >= earlierEnd
     )
     earlierEnd = endOffsetOf(host) ?? 0

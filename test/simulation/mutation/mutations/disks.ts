@@ -55,6 +55,13 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
     FULL
   ),
   planted(
+    "a stalled controller believes its old metadata",
+    "server/src/cluster/SickNode.ts",
+    'wal.problem() !== "stalled" && isSick(',
+    "isSick(",
+    "a stalled controller hands over although its metadata calls another node sick"
+  ),
+  planted(
     "a sick node campaigns",
     "server/src/metadata/Abstention.ts",
     '_tag !== "PreVote" || this.#problem() === undefined',
@@ -94,7 +101,7 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
     "server/src/replication/FrameQueue.ts",
     "this.#wal.problem() !== undefined && end.offset",
     "false && end.offset",
-    ALL_FULL
+    FULL
   ),
   planted(
     "a disk that relapses is trusted as soon as before",

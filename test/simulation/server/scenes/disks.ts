@@ -112,7 +112,10 @@ const givesWay = (how: "full" | "stalled") => (scene: Scene) => {
   const placed = image().topic("new")!.partitions
   scene.must("it gets no new partition", !placed.some(({ replicas }) => replicas.includes(sick)))
   const { leaderEpoch } = t()
+  scene.ask("deleting a record", (kafka) => deleteRecords(kafka, "t", 0, 1))
   scene.pass(6_000)
+  if (how === "full")
+    scene.must("it deletes what its leader has deleted", scene.partition(sick, "t")!.logStartOffset === 1)
   scene.must("leadership stays where it is", t().leaderEpoch === leaderEpoch && !t().isr.includes(sick))
   const asked = Effect.flatMap(scene.connection(sick), (one) => one.request(MetadataApi, { topics: null }))
   const told = scene.finish("its metadata", asked).topics.find(({ name }) => name === "t")
@@ -147,6 +150,18 @@ const doesNotCampaign = (scene: Scene): void => {
   scene.pass(500)
   old.crash("killed")
   scene.must("the healthy node wins", scene.controller === healthy)
+}
+
+const stallsBesideRecovery = (scene: Scene): void => {
+  const stalled = scene.cluster.node(scene.controller)
+  const { node, disk } = begun(scene, scene.othersThan(stalled.node)[0]!)
+  becomeSick(scene, node, "full")
+  scene.until("the controller knows of it", () => isSick(imageAt(stalled)!.brokers, node.node))
+  scene.cluster.disk(stalled.node).stall()
+  disk.cure()
+  scene.until("the stall is reported", () => diskProblemAt(stalled) === "stalled")
+  scene.until("another node is the controller", () => !leadsLog(stalled), RESUME_MS)
+  write(scene, "t", 3)
 }
 
 const allFull = (free: (scene: Scene) => void) => (scene: Scene) => {
@@ -299,6 +314,12 @@ export const DISK_SCENES: ReadonlyArray<Play> = [
     nodes: 3,
     broker,
     play: givesWay("stalled")
+  },
+  {
+    name: "a stalled controller hands over although its metadata calls another node sick",
+    nodes: 3,
+    broker,
+    play: stallsBesideRecovery
   },
   { name: "a stalled node that hears of no election resigns", nodes: 3, broker, play: resigns },
   { name: "a node with a full disk leaves the metadata log to a healthy one", nodes: 3, broker, play: doesNotCampaign },
