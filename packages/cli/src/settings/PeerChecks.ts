@@ -3,7 +3,7 @@ import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import { bindsEverywhere, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
 import { usage } from "../CliFailure.ts"
-import { hasAuthorizer, restrictsClients } from "./Protection.ts"
+import { hasAuthorizer, isAnonymousSuperUser, restrictsClients } from "./Protection.ts"
 import type { Draft } from "./Setting.ts"
 
 export const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
@@ -56,9 +56,8 @@ function withoutSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyAr
 }
 
 /** Only then do Kafka's nodes form a cluster over a listener without authentication. */
-const allowsAnonymousNodes = ({ broker }: NodeConfigValues): boolean =>
-  (broker.get("super.users") ?? "").split(";").some((user) => user.trim() === "User:ANONYMOUS") ||
-  broker.get("allow.everyone.if.no.acl.found")?.trim().toLowerCase() === "true"
+const allowsAnonymousNodes = (values: NodeConfigValues): boolean =>
+  isAnonymousSuperUser(values) || values.broker.get("allow.everyone.if.no.acl.found")?.trim().toLowerCase() === "true"
 
 function withSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyArray<string> {
   const warnings: Array<string> = []

@@ -6,7 +6,10 @@ import * as Result from "effect/Result"
 export const hasAuthorizer = ({ broker }: NodeConfigValues): boolean =>
   (broker.get("authorizer.class.name") ?? "").trim() !== ""
 
-/** A listener authenticates clients, or an authorizer is on. */
+export const isAnonymousSuperUser = ({ broker }: NodeConfigValues): boolean =>
+  (broker.get("super.users") ?? "").split(";").some((user) => user.trim() === "User:ANONYMOUS")
+
+/** A listener authenticates clients, or an authorizer is on that does not allow everything to all of them. */
 export const restrictsClients = (values: NodeConfigValues): boolean => {
   // Invalid listeners are reported by their own check.
   const listeners = Result.getOrElse(listenersOf(values, values.broker), () => [])
@@ -14,7 +17,7 @@ export const restrictsClients = (values: NodeConfigValues): boolean => {
     ([name, value]) => name.endsWith("ssl.client.auth") && /^\s*(required|requested)\s*$/i.test(value)
   )
   return (
-    hasAuthorizer(values) ||
+    (hasAuthorizer(values) && !isAnonymousSuperUser(values)) ||
     listeners.some(({ protocol }) => usesSasl(protocol) || (usesTls(protocol) && wantsCertificates))
   )
 }

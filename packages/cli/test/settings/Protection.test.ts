@@ -33,3 +33,12 @@ it("rejects --tls-client-ca if no port uses TLS", () => {
   expect(restrictsClients(valuesOf("listeners=SSL://:9093", flags))).toBe(true)
   expect(valuesOf("security.inter.broker.protocol=SSL", flags).broker.get("ssl.truststore.location")).toBe("ca.pem")
 })
+
+it("needs no cluster secret on loopback if every client is a super user", () => {
+  const flags = { "node-id": "1", peer: "1@127.0.0.1:10092" }
+  const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+  const open = `${authorizer}\nsuper.users=User:ANONYMOUS`
+  expect(restrictsClients(valuesOf(open, flags))).toBe(false)
+  expect(() => valuesOf(authorizer, flags)).toThrow("--cluster-secret-file")
+  expect(() => valuesOf(`${open}\nlisteners=SASL_PLAINTEXT://127.0.0.1:9092`, flags)).toThrow("--cluster-secret-file")
+})
