@@ -331,8 +331,8 @@ test("quotas are there after a restart, and in force", async () => {
           { entityType: "user", entityName: null }
         ],
         values: [
-          { key: "producer_byte_rate", value: 1000 },
-          { key: "request_percentage", value: 12.5 }
+          { key: "request_percentage", value: 12.5 },
+          { key: "producer_byte_rate", value: 1000 }
         ]
       }
     ])

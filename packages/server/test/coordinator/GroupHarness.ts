@@ -132,6 +132,7 @@ export class MemoryNode {
     ({
       image: () => this.image,
       brokerConfig: () => this.#config,
+      partitionsInFlight: () => 0,
       propose: (command: Command) =>
         this.broken
           ? Effect.fail(new MetadataError({ reason: "timeout", message: "the log does not answer" }))
