@@ -71,12 +71,14 @@ it("a backup and a restore survive the death of the leader, and a restore fits i
       (kafka) => copyTopics(kafka, directory, plan, progress)
     )
     const verified = scene.finish("the verification", verifyTopics(directory, backup.value, ["t"], progress))
-    const restoreAs = (name: string, replicationFactor?: number) => (kafka: KafkaClient) => {
-      const options = { withGroups: true, replicationFactor, configs: {}, unset: [], allowExpired: false }
-      return restoreTopics(kafka, verified, { ...options, topics: new Map([["t", name]]) }, progress)
-    }
-    scene.ask("a restore into two nodes", restoreAs("smaller"))
-    expect(progress.warnings).toContain("Topic smaller gets replication factor 2 instead of 3.")
+    const restoreAs =
+      (name: string, replicationFactor?: number, saved = verified) =>
+      (kafka: KafkaClient) => {
+        const options = { withGroups: true, replicationFactor, configs: {}, unset: [], allowExpired: false }
+        return restoreTopics(kafka, saved, { ...options, topics: new Map([["t", name]]) }, progress)
+      }
+    const rejected = scene.ask("a restore while a node is down", (kafka) => Effect.flip(restoreAs("down")(kafka)))
+    expect(rejected.message).toContain(`needs 3 replicas, but node ${backup.leader} is down`)
     scene.ask("a restore with one replica", restoreAs("single", 1))
     expect(scene.ask("its configs", (kafka) => topicConfigs(kafka, "single"))).toContainEqual({
       name: "min.insync.replicas",
@@ -85,6 +87,9 @@ it("a backup and a restore survive the death of the leader, and a restore fits i
     })
     scene.cluster.node(backup.leader).start()
     scene.until("all nodes serve", () => scene.cluster.serves)
+    const fromLargerCluster = verified.map((topic) => ({ ...topic, replicationFactor: 5 }))
+    scene.ask("a restore into a smaller cluster", restoreAs("smaller", undefined, fromLargerCluster))
+    expect(progress.warnings).toContain("Topic smaller gets replication factor 3 instead of 5.")
     // All replicas have the second batch, and the restore has no response yet: it must send that batch again.
     const isUnacknowledged = () =>
       scene.cluster.nodes.every(({ node }) => (scene.partition(node, "copy")?.logEndOffset ?? 0) > 2)

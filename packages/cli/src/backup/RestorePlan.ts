@@ -2,6 +2,7 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import { clusterStatus } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -52,6 +53,14 @@ export const planTopic = Effect.fnUntraced(function* (
     options.replicationFactor ??
     Math.min(saved.replicationFactor, brokers)
   if (replicationFactor < saved.replicationFactor && replicationFactor !== options.replicationFactor) {
+    const down = existing === undefined ? (yield* clusterStatus(client)).nodes.find(({ alive }) => !alive) : undefined
+    if (down !== undefined) {
+      return yield* Effect.fail(
+        new CliFailure(
+          `Topic ${name} needs ${saved.replicationFactor} replicas, but node ${down.node} is down. Start it, or pass --replication-factor ${replicationFactor}.`
+        )
+      )
+    }
     progress.warn(`Topic ${name} gets replication factor ${replicationFactor} instead of ${saved.replicationFactor}.`)
   }
   const kept = (all: Configs) => Object.fromEntries(Object.entries(all).filter(([key]) => !options.unset.includes(key)))

@@ -90,9 +90,20 @@ function defaultListeners(own: Properties): ReadonlyArray<KafkaProperty> {
   return [{ ...advertised, name: "listeners", value: advertised.value.replace(/:\/\/[^,]*:/g, "://0.0.0.0:") }]
 }
 
+/** Later ones override earlier ones, as on the JVM's command line. */
+const JVM_VARIABLES = [
+  "JAVA_TOOL_OPTIONS",
+  "JDK_JAVA_OPTIONS",
+  "KAFKA_HEAP_OPTS",
+  "KAFKA_JVM_PERFORMANCE_OPTS",
+  "EXTRA_ARGS",
+  "KAFKA_OPTS",
+  "_JAVA_OPTIONS"
+]
+
 /** Of the JVM's options the JAAS file is obeyed, and other security options are rejected. */
 function* jvmProperties(variables: ImageVariables, { problems }: Settling): Generator<KafkaProperty> {
-  for (const variable of ["JAVA_TOOL_OPTIONS", "EXTRA_ARGS", "KAFKA_OPTS"]) {
+  for (const variable of JVM_VARIABLES) {
     const options = (given(variables.input.env, variable) ?? "").matchAll(/-D([\w.]+)(?:=+["']?([^\s"']*))?/g)
     for (const [, name = "", value = ""] of options) {
       if (name === JAAS_FILE) {

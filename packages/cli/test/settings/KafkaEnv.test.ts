@@ -125,6 +125,7 @@ describe("with --kafka-env", () => {
   it.each([
     [{ KAFKA_NODE_ID_COMMAND: "hostname" }, "KAFKA_NODE_ID_COMMAND holds a shell command"],
     [{ KAFKA_OPTS: "-Djavax.net.ssl.trustStore=/ca.jks" }, "KAFKA_OPTS sets javax.net.ssl.trustStore"],
+    [{ KAFKA_HEAP_OPTS: "-Xmx1g -Djavax.net.ssl.trustStore=/ca.jks" }, "KAFKA_HEAP_OPTS sets javax.net.ssl.trustStore"],
     [{ KAFKA_SUPER_USERS: "User:a", KAFKA_CFG_SUPER_USERS: "User:b" }, "give super.users different values"],
     [{ KAFKA_SSL_KEY_CREDENTIALS: "creds" }, "KAFKA_SSL_KEY_CREDENTIALS file /etc/kafka/secrets/creds cannot be read"],
     [{ KAFKA_TLS_OUTSIDE_CLIENT_AUTH: "required" }, "a listener that this node does not have"],
