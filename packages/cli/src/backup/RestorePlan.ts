@@ -2,7 +2,7 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { clusterStatus } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
+import { fencedNodes } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -53,11 +53,11 @@ export const planTopic = Effect.fnUntraced(function* (
     options.replicationFactor ??
     Math.min(saved.replicationFactor, brokers)
   if (replicationFactor < saved.replicationFactor && replicationFactor !== options.replicationFactor) {
-    const down = existing === undefined ? (yield* clusterStatus(client)).nodes.find(({ alive }) => !alive) : undefined
+    const [down] = existing === undefined ? yield* fencedNodes(client) : []
     if (down !== undefined) {
       return yield* Effect.fail(
         new CliFailure(
-          `Topic ${name} needs ${saved.replicationFactor} replicas, but node ${down.node} is down. Start it, or pass --replication-factor ${replicationFactor}.`
+          `Topic ${name} needs ${saved.replicationFactor} replicas, but node ${down} is down. Start it, or pass --replication-factor ${replicationFactor}.`
         )
       )
     }

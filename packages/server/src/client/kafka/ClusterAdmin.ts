@@ -74,6 +74,11 @@ const describe = Effect.fnUntraced(function* (connection: Connection) {
   return answer
 })
 
+export const fencedNodes = (client: KafkaClient): Effect.Effect<ReadonlyArray<number>, ClientError> =>
+  Effect.map(client.atAny(describe), ({ brokers }) =>
+    brokers.filter(({ isFenced }) => isFenced).map(({ brokerId }) => brokerId)
+  )
+
 /** Who leads the metadata log. Brokers name another one, or themselves, as the controller to clients. */
 const controllerOf = Effect.fnUntraced(function* (connection: Connection) {
   const version = connection.versionOf(DescribeQuorumApi)
