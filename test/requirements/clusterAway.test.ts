@@ -1,7 +1,8 @@
 /**
  * Nodes that are away while idempotent producers write without a pause.
  *
- * Two of three: nothing can be acknowledged, and whoever writes is told so in time; what is there is read, and all resumes by itself.
+ * Two of three: nothing can be acknowledged, and whoever writes is told so in time; a consumer that already knows the leader
+ * still reads, and all resumes by itself.
  *
  * One, for so long that nothing of what it lacks is left as it was said: the metadata log begins with a snapshot behind its end, the
  * partitions' logs begin above its own. It gets both anew while clients go on, and holds the same as the others.
@@ -13,6 +14,7 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { createTopic, deleteRecords, deleteTopic, readableEnd } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { connect } from "@chronik-effect/server/client/kafka/Connection.ts"
+import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { ask, balanced, makeTopic, makeWriters, statusOf, whole } from "../durability/cluster/Cluster.ts"
@@ -20,7 +22,6 @@ import { compareDisks } from "../durability/cluster/Disks.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"
 import { heldByAll } from "../durability/cluster/Produced.ts"
 import type { Writer } from "../durability/cluster/Writer.ts"
-import { readPartition } from "../durability/readPartition.ts"
 import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
 
 const TOPIC = "orders"
@@ -89,6 +90,30 @@ const produceToFirst = (index: number): Promise<number> =>
     }).pipe(Effect.scoped)
   )
 
+/** Values by offset. The node is asked directly, because without a controller it does not name itself as a leader. */
+const fetchFromFirst = (partition: number): Promise<ReadonlyArray<string>> =>
+  Effect.runPromise(
+    Effect.gen(function* () {
+      const { port } = nodes.processes[0]!
+      const { topicId } = writers[0]!.target
+      const connection = yield* connect({ host: "127.0.0.1", port, clientId: "alone", timeoutMs: PATIENCE_MS })
+      const from = { topic: TOPIC, topicId, partition, maxBytes: 1 << 20, minBytes: 0, maxWaitMs: 0 }
+      const values: Array<string> = []
+      for (let offset = 0; ; ) {
+        const fetched = yield* fetchOnce(connection, { ...from, offset })
+        const next = visitBatches(fetched, offset, (bytes, pos) => {
+          const reader = recordsOf(bytes, pos)
+          if (!("next" in reader)) return reader
+          while (reader.next()) values[reader.offset] = Buffer.from(reader.value()!).toString()
+          return undefined
+        })
+        if (typeof next !== "number") return yield* next
+        if (next >= fetched.highWatermark) return values
+        offset = next
+      }
+    }).pipe(Effect.scoped)
+  )
+
 it(
   "without a majority writes fail in time, reads go on, and all resumes",
   async () => {
@@ -101,7 +126,7 @@ it(
     // Nobody is left to say who is away: the status must not look as if all were well.
     const status = await commandLine(nodes.bootstraps[0]!, ["cluster", "status"])
     expect(status).toMatchObject({ code: 1, stdout: expect.stringContaining("There is no controller") })
-    const values = await readPartition(nodes.bootstraps[0]!, TOPIC, partition)
+    const values = await fetchFromFirst(partition)
     expect(acknowledged.map((offset) => values[offset])).toEqual(acknowledged.map((_, i) => `${partition}:${i}`))
     await Promise.all([1, 2].map((node) => nodes.processes[node]!.start()))
     await writes(50)
