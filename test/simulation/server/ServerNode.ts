@@ -153,7 +153,10 @@ export class ServerNode {
         this.errors.push(String(message))
         this.#parts.onError(String(message))
       }
-      kernel.trace(node, () => `${logLevel}: ${Array.isArray(message) ? message.join(" ") : message}`)
+      // Stack frames depend on how the modules were loaded, so they are no part of the history.
+      kernel.trace(node, () =>
+        `${logLevel}: ${Array.isArray(message) ? message.join(" ") : message}`.replace(/\n\s+at .*/g, "")
+      )
     })
     const layerOf = (config: NodeConfigShape): Layer.Layer<Services, unknown, NodeConfig | LogLevels> =>
       peers === undefined ? layerAlone(config, ground) : layerAmong(config, life, ground)
