@@ -7,7 +7,7 @@ import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Logger } from "effect"
 import { CLUSTER, creation, SELF, startNode } from "./MetadataHarness.ts"
-import { fillLog, recycle } from "./MetadataWal.ts"
+import { fillLog, recycle, smallDisk } from "./MetadataWal.ts"
 
 const LEADER: Member = { node: 2, directoryId: "directory-2" }
 const INDEX = 100
@@ -43,7 +43,7 @@ describe("a leader's snapshot", () => {
 
   it.live("of a new term gets room in a WAL that is full to its end", () =>
     Effect.gen(function* () {
-      const node = yield* startNode(DiskMemory.make(), { others: [LEADER], wal: { segmentsMax: 3 } })
+      const node = yield* startNode(smallDisk(), { others: [LEADER], wal: { segmentsMax: 3 } })
       const entries = [{ index: 1, term: 1, kind: EntryKind.Command, payload: encodeCommand(creation("t", 1)) }]
       const envelope = { from: LEADER, to: SELF, term: 1, round: 1 }
       node.log.shared!.step({ _tag: "Append", ...envelope, previousIndex: 0, previousTerm: 0, entries, commit: 1 })

@@ -6,7 +6,7 @@ import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber, References } from "effect"
 import { DiskFaulty } from "../support/DiskFaulty.ts"
 import { creation, startNode } from "./MetadataHarness.ts"
-import { fillLog, fillSegment, framesOf, recycle } from "./MetadataWal.ts"
+import { fillLog, fillSegment, framesOf, recycle, smallDisk } from "./MetadataWal.ts"
 
 /** The log of a node whose disk dies says so at length. */
 const quietly = <A, E, R>(body: Effect.Effect<A, E, R>) =>
@@ -56,7 +56,7 @@ describe("a vote in a segment that is recycled (rule 31)", () => {
 describe("a WAL without room", () => {
   it.live("holds proposals up, and writes them when segments were recycled, also if it is full to its end", () =>
     Effect.gen(function* () {
-      const node = yield* startNode(DiskMemory.make(), { wal: { segmentsMax: 3 } })
+      const node = yield* startNode(smallDisk(), { wal: { segmentsMax: 3 } })
       yield* fillLog(node)
       const results = yield* Effect.forkChild(
         Effect.forEach([1, 2, 3], (n) => node.store.propose(creation(`t${n}`, n), 60_000), {
@@ -77,7 +77,7 @@ describe("a WAL without room", () => {
 describe("who was refused", () => {
   it.live("is woken when what was before it is durable, and told when the log has failed", () =>
     Effect.gen(function* () {
-      const node = yield* startNode(DiskMemory.make(), { wal: { segmentsMax: 3 } })
+      const node = yield* startNode(smallDisk(), { wal: { segmentsMax: 3 } })
       yield* node.log.room
       yield* fillLog(node)
       const propose = (n: number) => node.log.propose(encodeCommand(creation(`t${n}`, n)), 1_000 + n)

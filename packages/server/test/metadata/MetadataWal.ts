@@ -3,6 +3,7 @@ import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
 import { METADATA_STREAM, readEntryFrame, readVoteFrame } from "@chronik-effect/server/metadata/RaftFrames.ts"
 import { expect } from "@effect/vitest"
 import { Effect } from "effect"
+import { DiskFaulty } from "../support/DiskFaulty.ts"
 import type { MetadataNode } from "./MetadataHarness.ts"
 
 interface FoundFrame {
@@ -40,7 +41,14 @@ export const fillSegment = (node: MetadataNode) =>
     }
   })
 
-/** Until not even the smallest frame finds room, and nothing under way can make any. */
+/** Holds three WAL segments, the reserve and a snapshot. Only a full disk stops metadata, which may exceed `segmentsMax`. */
+export const smallDisk = () => {
+  const disk = new DiskFaulty(1)
+  disk.capacityBytes = (3 * 128 + 64 + 8) * 1024
+  return disk.service
+}
+
+/** On a `smallDisk`, until not even the smallest frame finds room, and nothing under way can make any. */
 export const fillLog = (node: MetadataNode) =>
   Effect.gen(function* () {
     let refusals = 0
@@ -50,7 +58,8 @@ export const fillLog = (node: MetadataNode) =>
       refusals = isPlaced ? 0 : refusals + 1
       yield* Effect.yieldNow
     }
-    expect(node.wal.segments()).toHaveLength(3)
+    // The fourth segment is made from the reserve.
+    expect(node.wal.segments()).toHaveLength(4)
   })
 
 /** As the settler does with every sealed segment. */

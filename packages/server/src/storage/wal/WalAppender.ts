@@ -189,7 +189,11 @@ export class WalAppender {
     const isProducers = kind === FrameKind.Batch && !isCarried
     if (isProducers && start + size + STOP_MARK_BYTES > this.#segments.producerEnd) return this.#refuse()
     const { head, spare } = this.#segments
-    const isEnding = this.#isEnding && !pending && spare !== undefined && size <= spare.filled
+    // On a full disk, recycled segments may hold the very space that the head needs to grow.
+    const isStuck =
+      this.#segments.noSpace && this.#end > head.startAddress && start + size > head.startAddress + head.filled
+    const mustEnd = this.#isEnding || (isStuck && spare?.filled === this.#limits.segmentBytes)
+    const isEnding = mustEnd && !pending && spare !== undefined && size <= spare.filled
     if (isEnding || start + size > head.startAddress + this.#limits.segmentBytes - this.#tail(kind)) {
       if (spare === undefined || size > spare.filled) return this.#refuseForSegment(kind)
       this.#seal()

@@ -315,11 +315,13 @@ export class WalSegments {
   readonly #turn = Effect.fnUntraced(function* (this: WalSegments): Effect.fn.Return<"worked" | "idle", DiskError> {
     if (this.#hasRecovered) this.#ranOutAt = undefined
     const wanted = this.#wanted
+    // The log has moved on to recycled segments and needs no new space.
+    const isRelieved = this.noSpace && this.spare?.filled === this.#limits.segmentBytes
     if (wanted === "recycle") yield* this.#recycle()
     else if (wanted === "spare") yield* this.#makeSpare()
     else if (wanted !== undefined) yield* this.#fillGently(wanted)
     else if (this.#erasures.length > 0) yield* this.#eraseSome(this.#erasures[0]!)
-    else if (!this.#keepsMuch || !(yield* this.#reserveGrown)) return "idle"
+    else if (!isRelieved && (!this.#keepsMuch || !(yield* this.#reserveGrown))) return "idle"
     this.noSpace = false
     this.#report()
     return "worked"
