@@ -18,7 +18,7 @@ it.skipIf(!hasBrowser)("cuts, pauses, kills and starts a node", { timeout: PATIE
     for (const node of [1, 2, 3]) await state(node, "alive")
     await press("Cut off node 2")
     await state(2, "silent")
-    await page.getByRole("heading", { name: "Node 2 is silent" }).waitFor()
+    await page.getByRole("heading", { name: "Node 2 has a problem: no-controller" }).waitFor()
     await press("Mend node 2")
     await state(2, "alive")
     await press("Pause node 3")
