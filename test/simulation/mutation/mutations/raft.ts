@@ -137,7 +137,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     file: `${RAFT}/Log.ts`,
     find: "return lastTerm > this.#lastTerm || (lastTerm === this.#lastTerm && lastIndex >= this.#lastIndex)",
     replace: "return lastIndex >= this.#lastIndex",
-    seedsMax: 100,
+    seedsMax: 600,
     sets: ["voters=3", "bias=figure8", "biasPartitionsOnly=false", "biasChance=1", "safetyMs=1500"]
   },
   {
