@@ -427,7 +427,6 @@ test("whatever happens, what was committed stays, and after healing all logs are
       interruptAfterTimeLimit: 20_000,
       // One report with seed, path, steps and reason: SEED and RUN_PATH repeat it.
       includeErrorInReport: true,
-      ...(process.env.SEED === undefined ? {} : { seed: Number(process.env.SEED) }),
       ...(process.env.RUN_PATH === undefined ? {} : { path: process.env.RUN_PATH })
     }
   )

@@ -38,9 +38,26 @@ export const refreshSubscriptions = (
   forgetRegexes(context, turn, group)
   const found = asker !== undefined && resolveRegexes(context, turn, group, topics, asker, isDue)
   const metadataHash = hashOf(group, topics)
-  if (changed || found || metadataHash !== group.metadataHash) bumpEpoch(context, turn, group, metadataHash)
+  // A decision that spans several batches can be committed in part: a change of members, without the epoch bump that follows it.
+  const isTorn =
+    group.topicsSeen < 0 && group.epoch > 0 && group.epoch === group.targetEpoch && !targetFits(group, topics)
+  if (changed || found || isTorn || metadataHash !== group.metadataHash) bumpEpoch(context, turn, group, metadataHash)
   else if (group.epoch === 0) writeEpoch(context, turn, group, FIRST_EPOCH, metadataHash)
   group.topicsSeen = context.topicChanges
+}
+
+/** Whether the target assigns every subscribed partition, and only to members that subscribe to its topic. */
+const targetFits = (group: ConsumerGroup, topics: TopicsView): boolean => {
+  let unassigned = 0
+  for (const name of group.subscribedTopics()) unassigned += topics.topic(name)?.partitions ?? 0
+  for (const [memberId, member] of group.members) {
+    const subscribed = new Set(Array.from(group.topicsOf(member), (name) => topics.topic(name)?.topicId))
+    for (const [topicId, partitions] of group.targetOf(memberId)) {
+      if (!subscribed.has(topicId)) return false
+      unassigned -= partitions.length
+    }
+  }
+  return unassigned === 0
 }
 
 /** Members left: the epoch rises whatever they were subscribed to. */

@@ -120,7 +120,7 @@ const histories = (clients: () => ReadonlyArray<ModelClient>, numRuns: number): 
       model.expectSettled()
       expect(model.unanswered).toBeLessThanOrEqual(model.clients.length)
     }),
-    { numRuns, ...(process.env.SEED === undefined ? {} : { seed: Number(process.env.SEED) }) }
+    { numRuns }
   )
 
 const RUNS = Number(process.env.RUNS ?? 100)
@@ -145,6 +145,17 @@ test("a classic member that joins again after its session ended learns from its 
     { ...STEP, passMs: 9_000, log: "hold" }
   ]
   run(model, steps)
+  model.settle(SETTLE_MS)
+  model.expectSettled()
+})
+
+test("a subscription that is committed without its epoch bump still gets a new assignment", () => {
+  const model = new ConsumerModel(consumers(), 1_000)
+  run(model, [
+    { ...STEP, action: "everybody" },
+    { ...STEP, client: 1, action: "resubscribe", log: "hold" },
+    { ...STEP, action: "everybody", passMs: 2_000, log: "failPart", choice: 21 }
+  ])
   model.settle(SETTLE_MS)
   model.expectSettled()
 })
