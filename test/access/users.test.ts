@@ -1,7 +1,9 @@
 /** Two users and a real client: what each may do, what he is told when he may not, and a right that is taken while he reads. */
-import { AclOperationTypes, AclPermissionTypes, AclResourceTypes, Kafka, logLevel, ResourcePatternTypes } from "kafkajs"
+import kafkajs, { type AclOperationTypes as Operation, type AclResourceTypes as Resource } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
+
+const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, Kafka, logLevel, ResourcePatternTypes } = kafkajs
 
 let broker: Broker
 
@@ -14,7 +16,7 @@ const as = (username: string) =>
     retry: { retries: 0 }
   })
 
-const allow = (user: string, resourceType: AclResourceTypes, resourceName: string, operation: AclOperationTypes) => ({
+const allow = (user: string, resourceType: Resource, resourceName: string, operation: Operation) => ({
   resourceType,
   resourceName,
   resourcePatternType: ResourcePatternTypes.LITERAL,

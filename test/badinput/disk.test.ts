@@ -19,7 +19,7 @@ import {
   writeSync
 } from "node:fs"
 import { createServer } from "node:net"
-import { join, resolve } from "node:path"
+import { join } from "node:path"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -29,6 +29,7 @@ import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/server/io/Compression.ts"
 import { afterEach, describe, expect, test, vi } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { LAUNCHER } from "../support/Launcher.ts"
 import { runningMs } from "../support/Time.ts"
 import { Peer } from "./Peer.ts"
 import {
@@ -43,7 +44,6 @@ import {
 } from "./Requests.ts"
 
 const MIB = 1 << 20
-const ENTRY = resolve(import.meta.dirname, "../../packages/cli/bin/chronik-effect.js")
 const QUIET = ["--log-level", "warn"]
 
 const cleanups: Array<() => unknown> = []
@@ -109,7 +109,7 @@ const serve = async (
   dataDir: string,
   port: number
 ): Promise<{ readonly code: number | null; readonly output: string }> => {
-  const child = spawn(process.execPath, [ENTRY, "serve", "--data-dir", dataDir, "--kafka-port", String(port)])
+  const child = spawn(process.execPath, [LAUNCHER, "serve", "--data-dir", dataDir, "--kafka-port", String(port)])
   let output = ""
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (text: Buffer) => (output += text))
   cleanups.push(() => child.kill("SIGKILL"))

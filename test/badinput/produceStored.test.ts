@@ -4,8 +4,8 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { compress, decompress } from "@chronik-effect/server/io/Compression.ts"
-import { type Broker, startBroker } from "chronik-effect/testing"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
+import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
 import { Peer } from "./Peer.ts"
 import {
   batchesIn,

@@ -5,8 +5,8 @@ import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOf
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { compress } from "@chronik-effect/server/io/Compression.ts"
-import { type Broker, startBroker } from "chronik-effect/testing"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
+import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
 import { Peer } from "./Peer.ts"
 import {
   batchesIn,

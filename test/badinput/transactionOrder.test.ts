@@ -4,8 +4,8 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
-import { type Broker, startBroker } from "chronik-effect/testing"
 import { afterAll, beforeAll, expect, test } from "vitest"
+import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
 import { Peer } from "./Peer.ts"
 import { batchOf, createTopic, produce, produceRequest, sequenced, type Topic } from "./Requests.ts"
 import { committedValues, TransactionClient } from "./TransactionClient.ts"

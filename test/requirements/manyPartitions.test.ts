@@ -10,6 +10,7 @@ import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { BrokerProcess, emptyStartMs, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { SOURCE_LAUNCHER } from "../support/Launcher.ts"
 
 const TOPICS = 100
 const PARTITIONS = 100
@@ -17,7 +18,8 @@ const PARTITIONS = 100
 let broker: BrokerProcess
 
 beforeAll(async () => {
-  broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"])
+  // The limits below are multiples of an empty start from the sources.
+  broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"], SOURCE_LAUNCHER)
   await broker.start()
 })
 afterAll(() => broker.dispose())
@@ -73,7 +75,7 @@ describe("10,000 partitions", () => {
     await produceEverywhere(Array.from({ length: PARTITIONS }, (_, i) => i))
     const afterKill = await restart("SIGKILL")
     const afterStop = await restart("SIGTERM")
-    const emptyMs = Math.min(await emptyStartMs(), await emptyStartMs())
+    const emptyMs = Math.min(await emptyStartMs(SOURCE_LAUNCHER), await emptyStartMs(SOURCE_LAUNCHER))
     const rss = status("VmRSS")
     process.stdout.write(
       `10,000 partitions: first produce ${Math.round(afterKill.wallMs)} ms after kill -9, ${Math.round(afterStop.wallMs)} ms after a clean stop (without waiting for a core ${Math.round(afterKill.ownMs)} and ${Math.round(afterStop.ownMs)}); resident ${Math.round(rss / 1024)} MB (empty node ${Math.round(rssEmpty / 1024)} MB, ready after ${Math.round(emptyMs)} ms)\n`

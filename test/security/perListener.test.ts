@@ -17,11 +17,11 @@ import { type Connection, connect } from "@chronik-effect/server/client/kafka/Co
 import { makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { readJavaStore } from "@chronik-effect/server/io/JavaStores.ts"
 import { makeCertificates } from "@chronik-effect/server/network/Certificates.ts"
-import { startBroker } from "chronik-effect/testing"
 import { Effect, Exit, Result, type Scope } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
+import { startBroker } from "../../packages/cli/src/testing.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 
 type Broker = Awaited<ReturnType<typeof startBroker>>

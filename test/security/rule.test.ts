@@ -7,11 +7,11 @@ import { readFileSync } from "node:fs"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { runTimeProblem, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
 import { makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import { startBroker } from "chronik-effect/testing"
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
 import { restrictsClients } from "../../packages/cli/src/settings/Protection.ts"
 import { settle } from "../../packages/cli/src/settings/Sources.ts"
+import { startBroker } from "../../packages/cli/src/testing.ts"
 
 const KEYS = readFileSync(new URL("kafkaBrokerKeys.txt", import.meta.url), "utf8")
   .trim()

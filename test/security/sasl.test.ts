@@ -2,9 +2,9 @@
 import { execFile, spawnSync } from "node:child_process"
 import { promisify } from "node:util"
 import { Admin } from "@platformatic/kafka"
-import { startBroker } from "chronik-effect/testing"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { startBroker } from "../../packages/cli/src/testing.ts"
 
 const PASSWORD = 'a "secret" \\ word'
 const kcatIsMissing = spawnSync("kcat", ["-V"]).error !== undefined

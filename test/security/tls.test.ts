@@ -8,10 +8,10 @@ import { join } from "node:path"
 import { connect as connectTls } from "node:tls"
 import { promisify } from "node:util"
 import { Admin } from "@platformatic/kafka"
-import { startBroker } from "chronik-effect/testing"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
+import { startBroker } from "../../packages/cli/src/testing.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 
 type Broker = Awaited<ReturnType<typeof startBroker>>

@@ -3,11 +3,11 @@ import { once } from "node:events"
 import { createServer } from "node:https"
 import type { AddressInfo } from "node:net"
 import { getCACertificates, setDefaultCACertificates } from "node:tls"
-import { startBroker } from "chronik-effect/testing"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
+import { startBroker } from "../../packages/cli/src/testing.ts"
 
 it("takes tokens by keys at an https address, once its authority is trusted", async () => {
   const wanted = [{ file: "keys.pem", subject: "CN=127.0.0.1", names: ["127.0.0.1"] }]

@@ -9,13 +9,13 @@ import { once } from "node:events"
 import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { connect } from "node:net"
 import { tmpdir } from "node:os"
-import { join, resolve } from "node:path"
+import { join } from "node:path"
+import { LAUNCHER } from "./Launcher.ts"
 import { freePort } from "./Ports.ts"
 import { runningMs } from "./Time.ts"
 
 export { freePort }
 
-const ENTRY = resolve(import.meta.dirname, "../../packages/cli/bin/chronik-effect.js")
 const READY_MS_MAX = 60_000
 
 export const temporaryDirectory = (): string => mkdtempSync(join(tmpdir(), "chronik-test-"))
@@ -35,7 +35,7 @@ export class BrokerProcess {
   readonly #named: boolean
 
   /** `named` false: `args` say where it listens. */
-  constructor(port: number, dataDir: string, args: ReadonlyArray<string> = [], entry = ENTRY, named = true) {
+  constructor(port: number, dataDir: string, args: ReadonlyArray<string> = [], entry = LAUNCHER, named = true) {
     this.port = port
     this.dataDir = dataDir
     this.#args = args
@@ -125,8 +125,8 @@ export class BrokerProcess {
  * What a start costs that finds nothing to recover, without the wait for a processor: the measure for other starts of the same
  * minute, because a fixed number of milliseconds says more about the machine than about them.
  */
-export const emptyStartMs = async (): Promise<number> => {
-  const broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"])
+export const emptyStartMs = async (launcher = LAUNCHER): Promise<number> => {
+  const broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"], launcher)
   try {
     await broker.start()
     return broker.ownMs

@@ -2,7 +2,7 @@
  * The broker that the tests of clients speak to: one in the test's own process, or those that run already at the addresses of
  * CHRONIK_TEST_BOOTSTRAP, by which `npm run conformance` gives them a cluster.
  */
-import { type BrokerOptions, startBroker } from "chronik-effect/testing"
+import { type BrokerOptions, startBroker } from "../../packages/cli/src/testing.ts"
 
 export interface ClientBroker {
   /** `host:port`, one a node. */

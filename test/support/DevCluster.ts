@@ -7,10 +7,10 @@ import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
-import { join, resolve } from "node:path"
+import { join } from "node:path"
+import { LAUNCHER } from "./Launcher.ts"
 import { takePort } from "./Ports.ts"
 
-const ENTRY = resolve(import.meta.dirname, "../../packages/cli/bin/chronik-effect.js")
 /** Where systems take no ports for outgoing connections, which would be in the way of a node that comes back. */
 const PORTS = { first: 20_000, last: 28_000 }
 /** From a node's port to those for its peers and for operators. */
@@ -52,7 +52,7 @@ export interface DevClusterWishes {
 
 /** Any command, on the cluster that is found there. */
 export const commandLine = async (bootstrap: string, args: ReadonlyArray<string>): Promise<Ended> => {
-  const child = spawn(process.execPath, [ENTRY, ...args], { env: { ...ENV, CHRONIK_BOOTSTRAP_SERVER: bootstrap } })
+  const child = spawn(process.execPath, [LAUNCHER, ...args], { env: { ...ENV, CHRONIK_BOOTSTRAP_SERVER: bootstrap } })
   let stdout = ""
   let stderr = ""
   child.stdout.on("data", (text) => {
@@ -79,7 +79,7 @@ export class DevCluster {
       ...["cluster", "dev", "--nodes", String(nodes), "--kafka-port", String(port), "--data-dir", this.directory],
       ...Object.entries(config).flatMap(([name, value]) => ["--set", `${name}=${value}`])
     ]
-    this.terminal = spawn(process.execPath, [ENTRY, ...args], { env: ENV })
+    this.terminal = spawn(process.execPath, [LAUNCHER, ...args], { env: ENV })
     for (const stream of [this.terminal.stdout!, this.terminal.stderr!]) {
       stream.on("data", (text) => {
         this.shown += text

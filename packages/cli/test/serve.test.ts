@@ -7,12 +7,12 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, describe, expect, it, vi } from "vitest"
 import { freePort } from "../../../test/support/BrokerProcess.ts"
+import { LAUNCHER } from "../../../test/support/Launcher.ts"
 import { runningMs } from "../../../test/support/Time.ts"
 
 // Each test starts several processes, which share the machine with other tests.
 vi.setConfig({ testTimeout: 120_000 })
 
-const LAUNCHER = join(import.meta.dirname, "../bin/chronik-effect.js")
 const folder = mkdtempSync(join(tmpdir(), "chronik-cli-"))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 

@@ -5,10 +5,9 @@
 import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
 import { connect } from "node:net"
-import { join } from "node:path"
 import { afterEach, expect, it } from "vitest"
+import { LAUNCHER } from "../../../test/support/Launcher.ts"
 
-const LAUNCHER = join(import.meta.dirname, "../bin/chronik-effect.js")
 const children: Array<ChildProcess> = []
 afterEach(() => {
   for (const child of children.splice(0)) child.kill("SIGKILL")

@@ -1,5 +1,5 @@
-import { type Broker, startBroker } from "chronik-effect/testing"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { type Broker, startBroker } from "../../src/testing.ts"
 import { commandLine } from "./CommandLine.ts"
 
 let broker: Broker

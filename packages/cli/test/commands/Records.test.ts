@@ -2,17 +2,17 @@ import { spawn } from "node:child_process"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { type Broker, startBroker } from "chronik-effect/testing"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
+import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { CliFailure } from "../../src/CliFailure.ts"
 import { startOf } from "../../src/commands/Consume.ts"
 import { type InputForm, Lines, recordOfLine } from "../../src/commands/RecordInput.ts"
+import { type Broker, startBroker } from "../../src/testing.ts"
 import { commandLine } from "./CommandLine.ts"
 
 // Each test starts several processes, which share the machine with other tests.
 vi.setConfig({ testTimeout: 120_000 })
 
-const LAUNCHER = join(import.meta.dirname, "../../bin/chronik-effect.js")
 const folder = mkdtempSync(join(tmpdir(), "chronik-records-"))
 let broker: Broker
 
