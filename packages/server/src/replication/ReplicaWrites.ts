@@ -11,6 +11,9 @@ import type { Wal } from "../storage/wal/Wal.ts"
 /** Puts a write into the log, or what is left of it. False: no room, it is called again. */
 export type Attempt = () => boolean
 
+/** Each attempt makes the log try to grow, and its failure wakes the next attempt. Without a pause that is a busy loop. */
+const FULL_DISK_RETRY_MS = 50
+
 export class ReplicaWrites {
   readonly #waiting: Array<Attempt> = []
   readonly #stalls: Queue.Queue<void>
@@ -71,6 +74,7 @@ export class ReplicaWrites {
             this.#wal.insist()
             yield* this.#wal.room
             this.#resume()
+            if (this.isWaiting && this.#wal.full()) yield* Effect.sleep(FULL_DISK_RETRY_MS)
           })
         ).pipe(Effect.catchTag("WalFailed", () => Effect.void))
       )

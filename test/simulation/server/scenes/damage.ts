@@ -352,6 +352,42 @@ const cannotMoveAside = (scene: Scene): void => {
   mustHeal(scene, [3], 3, RECORDS + 1)
 }
 
+/** The disk has room for a third of the copy. */
+const copyFillsDisk = (scene: Scene): void => {
+  const count = 120
+  const configs = new Map([...CONFIGS, ["segment.ms", "200"]])
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, assignments: [[1, 2]], configs }))
+  for (let offset = 0; offset < count; offset++) scene.finish(`record ${offset}`, send(scene, offset))
+  scene.pass(100)
+  const node = scene.cluster.node(2)
+  const ballast = node.disk.service.open("/data/ballast", "create")
+  const bytes = new Uint8Array((count * VALUE_BYTES) / 3)
+  ballast.write(bytes, 0, bytes.length, 0)
+  ballast.close()
+  scene.cluster.disk(2).fill(node.disk)
+  deleteFile(node, "/data/ballast")
+  const { store } = scene.partition(2, TOPIC)!
+  node.process!.call(() => store.fail({ kind: "damaged", reason: "A bit has flipped." }))
+  const files = store.segments.files.map(({ logPath, endOffset }) => ({ name: logPath.split("/").at(-1), endOffset }))
+  scene.until("the files are moved aside", () => keptOn(scene, 2).length === 1)
+  const kept = `/data/topics/${keptOn(scene, 2)[0]}`
+  const isCopied = () => {
+    const copiedTo = scene.partition(2, TOPIC)?.logEndOffset ?? 0
+    const isSafe = files.every(
+      ({ name, endOffset }) => endOffset <= copiedTo || node.disk.service.exists(`${kept}/${name}`)
+    )
+    scene.must("no file is deleted before its records are copied", isSafe)
+    return copiedTo === count
+  }
+  scene.until("the copy is complete", isCopied, 20_000)
+  const { refused } = scene.cluster.disk(2)
+  scene.must(
+    `the disk fills, and the node does not retry in a busy loop: ${refused} writes`,
+    refused > 0 && refused < 500
+  )
+  mustHeal(scene, [2], 2, count)
+}
+
 const three = (name: string, play: Play["play"], broker: Play["broker"] = {}): Play => ({
   name,
   nodes: 3,
@@ -372,6 +408,7 @@ export const DAMAGE_SCENES: ReadonlyArray<Play> = [
   three("a reset keeps the files of a damaged replica", sourceIsLost([1, 2], resetAfterLoss), SCRUBBING),
   three("a recovery keeps the files of a damaged replica", sourceIsLost([1, 2, 3], recoverAfterLoss), SCRUBBING),
   three("a directory that cannot be moved aside is reported, and a restart heals it", cannotMoveAside, SCRUBBING),
+  three("a copy that fills the disk takes the room of the files that it has replaced", copyFillsDisk),
   three("damage is not sent to a follower", neverCopied),
   {
     name: "a new controller replaces a replica that was needed before",

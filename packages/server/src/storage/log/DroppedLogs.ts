@@ -19,6 +19,7 @@ import {
 import { FAILURE_MARKER } from "./FailureMarker.ts"
 import { RecoveredStream } from "./LogRecovery.ts"
 import type { PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
+import { LOG_SUFFIX } from "./SegmentFile.ts"
 import { noteDropped, type StoreContext } from "./SegmentsContext.ts"
 
 /** What was recovered and not yet asked for. */
@@ -142,6 +143,26 @@ export const deleteKeptLog = (context: StoreContext, stream: number): void => {
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     context.warn(`${path} stays until the next start. ${error.message}`)
+  }
+}
+
+/**
+ * On a full disk, kept files give their room to the copy that replaces them. A file is deleted only if the copy has all its offsets: the
+ * leader and this node have then verified these batches. The last file stays, because its name does not say where it ends.
+ */
+export const trimKeptLog = ({ disk, keptLogs, removals, warn }: StoreContext, copy: PartitionStore): void => {
+  const { path, at } = keptLogs.get(copy.stream)!
+  if (copy.failure !== undefined || copy.hostedAt < at) return
+  try {
+    const names = disk
+      .list(path)
+      .filter((name) => name.endsWith(LOG_SUFFIX))
+      .sort()
+    const reached = names.filter((name) => Number.parseInt(name, 10) <= copy.logEndOffset)
+    for (const name of reached.slice(0, -1)) removals.later(disk.join(path, name), 0)
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    warn(`Cannot free space in ${path}. ${error.message}`)
   }
 }
 

@@ -19,6 +19,7 @@
 import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
 import { type SupervisedOptions, supervise } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
+import { trimKeptLog } from "../log/DroppedLogs.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { walBatch } from "../log/PartitionStoreRead.ts"
 import { rollHere } from "../log/PartitionStoreSegments.ts"
@@ -202,8 +203,12 @@ const settleAll = Effect.fnUntraced(function* (
 })
 
 /** Nothing can be settled for now: nobody is to wait for it, and what is to be removed goes at once. */
-const makeRoom = ({ wal, context }: Parts): void => {
+const makeRoom = ({ wal, context, stores }: Parts): void => {
   wal.settling(Number.POSITIVE_INFINITY)
+  for (const stream of context.keptLogs.keys()) {
+    const copy = stores.find(stream)
+    if (copy !== undefined) trimKeptLog(context, copy)
+  }
   context.removals.hurry()
 }
 
