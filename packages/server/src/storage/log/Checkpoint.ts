@@ -28,6 +28,9 @@ const HEADER_BYTES = 8
 const NUMBER_BYTES = 8
 /** Numbers of one file in `CleanPartition.files`. */
 const FILE_FIELDS = 6
+/** Values of one field. Format 6 knows only the first, and reads any other as "not dropped". */
+const DROPPED = 1
+const HAS_PRODUCERS = 2
 
 export interface CleanPartition {
   readonly logEndOffset: number
@@ -52,6 +55,8 @@ export interface PartitionEntry {
   readonly promised: number
   readonly hostedAt: number
   readonly dropped: boolean
+  /** The log had producer state. If no snapshot exists, a start must then read the files. Never set together with `dropped`. */
+  readonly hasProducers: boolean
   /** epoch, start, epoch, start, … */
   readonly epochs: ReadonlyArray<number>
   readonly clean?: CleanPartition | undefined
@@ -72,7 +77,11 @@ export const encodeCheckpoint = (content: CheckpointContent, crc32: Disk["Servic
     const { stream, logStartOffset, highWatermark, settledOffset, epochs, clean } = partition
     output.numbers([stream, logStartOffset, highWatermark, settledOffset, clean === undefined ? 0 : 1])
     output.numbers([partition.cleanedOffset, partition.deleteHorizonMillis])
-    output.numbers([partition.promised, partition.hostedAt, partition.dropped ? 1 : 0])
+    output.numbers([
+      partition.promised,
+      partition.hostedAt,
+      partition.dropped ? DROPPED : partition.hasProducers ? HAS_PRODUCERS : 0
+    ])
     output.list(epochs)
     if (clean === undefined) continue
     output.numbers([clean.logEndOffset, clean.files.length])
@@ -125,10 +134,11 @@ const decode = (input: Input, magic: number): CheckpointContent => {
     const deleteHorizonMillis = knowsCompaction ? input.number() : Number.POSITIVE_INFINITY
     const promised = knowsReplicas ? input.number() : 0
     const hostedAt = knowsReplicas ? input.number() : 0
-    const dropped = knowsReplicas && input.number() === 1
+    const state = knowsReplicas ? input.number() : 0
     const epochs = input.list()
     const offsets = { logStartOffset, highWatermark, settledOffset, cleanedOffset }
-    const entry = { stream, ...offsets, deleteHorizonMillis, promised, hostedAt, dropped, epochs }
+    const flags = { dropped: state === DROPPED, hasProducers: state === HAS_PRODUCERS }
+    const entry = { stream, ...offsets, deleteHorizonMillis, promised, hostedAt, ...flags, epochs }
     partitions.push(hasClean ? { ...entry, clean: decodeClean(input) } : entry)
   }
   input.end()

@@ -12,6 +12,7 @@ import { endProblem, sizeOnDisk, sizeProblem } from "./FileCheck.ts"
 import { INDEX_SUFFIX, LOG_SUFFIX, SegmentFile, segmentName, TIME_INDEX_SUFFIX } from "./SegmentFile.ts"
 import { completeSwaps, isSwapName, isUnfinishedName } from "./SegmentSwap.ts"
 import type { Segments } from "./Segments.ts"
+import { markedStart } from "./StartMarker.ts"
 import type { RecoveredStream } from "./StreamRecovery.ts"
 
 /** Returns a sentence if a file is missing or short. */
@@ -67,7 +68,11 @@ export const findFiles = (segments: Segments, recovered: RecoveredStream, walFir
   const filesEndMax = Math.max(recovered.filesEndMax, recovered.settledOffset)
   const end = Math.min(filesEndMax, walFirst < 0 ? Number.MAX_SAFE_INTEGER : walFirst)
   const bases: Array<number> = []
-  for (const name of namesAfterSwaps(segments)) {
+  const names = namesAfterSwaps(segments)
+  // Batches that the WAL still holds are part of the log again, until retention deletes them once more.
+  const marked = walFirst < 0 ? markedStart(names) : Math.min(markedStart(names), walFirst)
+  recovered.logStartOffset = Math.max(recovered.logStartOffset, marked)
+  for (const name of names) {
     const path = disk.join(directory, name)
     if (name.endsWith(DELETED_SUFFIX) || name.endsWith(".tmp") || isUnfinishedName(name))
       context.removals.later(path, 0)

@@ -41,6 +41,7 @@ export const recoverStore = (
     const failure = unreadable(directory, error)
     recovered.placedAreSettled()
     found = { store: makeStore(noFiles(), identity, recovered, recovered.logStartOffset), failure }
+    found.store.hasPartialProducers = true
   }
   const { store, failure } = found
   const worst = saved !== undefined && isWorse(saved, failure) ? saved : failure
@@ -75,22 +76,25 @@ const withFiles = (
   if (recovered.clean !== undefined) problem = restoreFiles(segments, recovered.clean)
   else if (directoryExists) problem = findFiles(segments, recovered, walFirst)
   segments.removeBelow(recovered.logStartOffset)
-  // After a crash, a node alone starts its log at its first file: retention on a full disk may have had no room to note the start.
+  // After a crash, a node alone starts its log at its first file: a full disk may have had no room even for a `StartMarker`.
   // With peers that would make the other replicas delete those records, too. Retention never removes the directory.
   const keepsStart = context.hasPeers || hasFailed || !directoryExists || recovered.clean !== undefined
   const firstHeld = segments.files.length > 0 ? segments.firstOffset : walFirst
   const logStartOffset = keepsStart ? recovered.logStartOffset : Math.max(recovered.logStartOffset, firstHeld)
   const store = makeStore(segments, identity, recovered, logStartOffset)
   problem ??= gapProblem(segments, recovered.logStartOffset, walFirst < 0 ? store.logEndOffset : walFirst)
+  let broken: ReplicaFailure | undefined
+  try {
+    const unread = recoverProducers(store, recovered)
+    problem ??= unread
+  } catch (error) {
+    store.hasPartialProducers = true
+    broken = unreadable(segments.directory, error)
+  }
   let failure: ReplicaFailure | undefined =
     // In a damaged log, a large batch that looks torn may have been acknowledged.
     problem === undefined ? undefined : { kind: isCut && context.hasPeers ? "incomplete" : "damaged", reason: problem }
-  try {
-    recoverProducers(store, recovered)
-  } catch (error) {
-    const broken = unreadable(segments.directory, error)
-    if (isWorse(broken, failure)) failure = broken
-  }
+  if (broken !== undefined && isWorse(broken, failure)) failure = broken
   if (isCut && store.noteEnd() < 0) {
     const reason = "the write-ahead log has no room to note where it ends"
     throw new StorageError({ path: segments.directory, reason })

@@ -39,6 +39,7 @@ import {
 } from "@chronik-effect/core/record/RecordBatch.ts"
 import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
 import type { Effect } from "effect"
+import type { PartitionEntry } from "./Checkpoint.ts"
 import { saveFailure } from "./FailureMarker.ts"
 import { type ColdRead, Read, readCold, readInto, replayProducers } from "./PartitionStoreRead.ts"
 import { rewindSnapshots } from "./PartitionStoreSnapshots.ts"
@@ -114,6 +115,10 @@ export class PartitionStore {
   isSettling = false
   /** Batches have passed the settler by, into files or below the log start: what a start needs of them is yet to be written. */
   owesSnapshot = false
+  /** The start could not read all of the producer state. No snapshot is written, so that the next start can try again. */
+  hasPartialProducers = false
+  /** The checkpoint tells a start to expect a snapshot. */
+  checkpointHasProducers = false
   /** Of `producers.rewinds`: so many are known to be durable in the WAL. */
   durableRewinds = 0
   /** Frames that bound the files, once a large batch has come. */
@@ -127,8 +132,6 @@ export class PartitionStore {
   #logEndOffset: number
   /** WAL segment of the newest frame: the settler is told once a segment. */
   #walSegment = -1
-  /** The log start moved but the WAL had no room to note it; `noteLogStart` is tried again by retention. */
-  #logStartUnnoted = false
   /** Address of the newest frame that is no batch, and of the newest that notes a log start. */
   #controlAddress = -1
   #logStartAddress = -1
@@ -160,15 +163,10 @@ export class PartitionStore {
   get checkpointedOffset(): number {
     return this.#checkpointedOffset
   }
-  checkpointed({
-    settledOffset,
-    cleanedOffset
-  }: {
-    readonly settledOffset: number
-    readonly cleanedOffset: number
-  }): void {
-    this.#checkpointedOffset = Math.max(this.#checkpointedOffset, settledOffset)
-    this.checkpointedCleanedOffset = Math.min(cleanedOffset, this.cleanedOffset)
+  checkpointed(entry: Pick<PartitionEntry, "settledOffset" | "cleanedOffset" | "hasProducers">): void {
+    this.#checkpointedOffset = Math.max(this.#checkpointedOffset, entry.settledOffset)
+    this.checkpointedCleanedOffset = Math.min(entry.cleanedOffset, this.cleanedOffset)
+    this.checkpointHasProducers = entry.hasProducers
   }
 
   get logStartOffset(): number {
@@ -376,7 +374,6 @@ export class PartitionStore {
     this.#logStartOffset = offset
     this.version++
     this.epochs.startAt(offset)
-    this.segments.removeBelow(offset)
     this.context.dropped(this.stream)
     this.rolls?.dropBelow(offset)
     if (this.index.firstOffset < offset) this.#losesBatches()
@@ -388,8 +385,9 @@ export class PartitionStore {
       if (offset > this.#logEndOffset) this.producers.clear()
       this.#logEndOffset = offset
     } else this.index.dropFirst(this.index.indexOf(offset))
-    this.#logStartUnnoted = true
+    this.segments.isStartUnnoted = true
     this.noteLogStart()
+    this.segments.removeBelow(offset)
   }
 
   /** From now on nothing of an epoch below `epoch` is accepted here. False: no room, wait and try again. */
@@ -450,6 +448,7 @@ export class PartitionStore {
   repaired(): void {
     if (this.deleted) return
     this.failure = undefined
+    this.hasPartialProducers = false
     saveFailure(this.segments, undefined)
     this.owner?.failureChanged?.()
   }
@@ -469,17 +468,17 @@ export class PartitionStore {
 
   /** Writes a log start into the WAL that found no room before. False: there is still none. */
   noteLogStart(): boolean {
-    if (this.#logStartUnnoted && this.#offsetFrame(FrameKind.LogStart, this.#logStartOffset)) {
-      this.#logStartUnnoted = false
+    if (this.segments.isStartUnnoted && this.#offsetFrame(FrameKind.LogStart, this.#logStartOffset)) {
+      this.segments.isStartUnnoted = false
       this.#logStartAddress = this.#controlAddress
     }
     this.#forgetDeletedAborts()
-    return !this.#logStartUnnoted
+    return !this.segments.isStartUnnoted
   }
 
   /** Not before the log start is durable: a crash would bring their records back, beside a snapshot that does not know of them. */
   #forgetDeletedAborts(): void {
-    if (this.#logStartUnnoted || this.#logStartAddress >= this.context.wal.durableAddress()) return
+    if (this.segments.isStartUnnoted || this.#logStartAddress >= this.context.wal.durableAddress()) return
     this.producers.transactions.startAt(this.#logStartOffset)
   }
 

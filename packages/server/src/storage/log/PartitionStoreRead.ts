@@ -489,16 +489,23 @@ const firstHeld = ({ segments, index, logStartOffset }: PartitionStore): number 
   return index.size > 0 ? index.firstOffset : logStartOffset
 }
 
-/** The part of `replayProducers` that lies in files. */
-export const replayFiles = (store: PartitionStore, producers: ProducerState, fromOffset: number): void => {
+/** The part of `replayProducers` that lies in files. Returns the offset up to which it has read without a gap. */
+export const replayFiles = (store: PartitionStore, producers: ProducerState, fromOffset: number): number => {
+  let next = Math.max(fromOffset, store.logStartOffset)
+  const visit = (bytes: Uint8Array, pos: number): boolean => {
+    const baseOffset = RecordBatch.baseOffset(bytes, pos)
+    const endOffset = RecordBatch.endOffset(bytes, pos)
+    if (endOffset <= fromOffset) return true
+    producers.appended(bytes, pos, baseOffset, seenMillis(store, RecordBatch.maxTimestamp(bytes, pos)))
+    if (baseOffset <= next) next = Math.max(next, endOffset)
+    return true
+  }
   for (const file of store.segments.files) {
     if (file.endOffset <= fromOffset) continue
-    file.scan(file.landing(Math.max(fromOffset, file.baseOffset)), (bytes, pos) => {
-      const baseOffset = RecordBatch.baseOffset(bytes, pos)
-      if (RecordBatch.endOffset(bytes, pos) > fromOffset) {
-        producers.appended(bytes, pos, baseOffset, seenMillis(store, RecordBatch.maxTimestamp(bytes, pos)))
-      }
-      return true
-    })
+    const landing = file.landing(Math.max(fromOffset, file.baseOffset))
+    // An index is not synced with its file, so its entry may be wrong.
+    if (file.scan(landing, visit) === landing.position)
+      file.scan({ position: 0, baseOffset: file.baseOffset, lastOffset: -1 }, visit)
   }
+  return next
 }

@@ -324,8 +324,12 @@ export const replaceAhead = (store: PartitionStore, snapshots: ReadonlyArray<Pro
   // Its header may say that it is the newer one, and the only good one would be written over.
   for (const { path, producers } of wrong) if (producers === undefined) empty(disk, path)
   syncNewer(segments)
-  const written = writeNow(store)
-  for (const { path } of wrong) if (path !== written) disk.remove(path)
+  const written = store.hasPartialProducers ? undefined : writeNow(store)
+  // An empty file makes the next start read the log again.
+  for (const { path } of wrong) {
+    if (written === undefined) empty(disk, path)
+    else if (path !== written) disk.remove(path)
+  }
   disk.syncDirectory(segments.directory)
 }
 
@@ -342,7 +346,7 @@ export const rewindSnapshots = (store: PartitionStore): void => {
     let written: string | undefined
     try {
       syncNewer(segments)
-      written = writeNow(store)
+      if (!store.hasPartialProducers) written = writeNow(store)
     } finally {
       for (const path of ahead.map((name) => disk.join(segments.directory, name)))
         if (path !== written) empty(disk, path)

@@ -350,7 +350,8 @@ const takeCheckpoint = (
 const withoutClean = ({ address, partitions }: CheckpointContent): CheckpointContent => ({
   address,
   clean: false,
-  partitions: partitions.map(({ clean: _, ...entry }) => entry)
+  // Format 6 did not record `hasProducers`.
+  partitions: partitions.map(({ clean, ...entry }) => ({ ...entry, hasProducers: (clean?.producers.length ?? 0) > 0 }))
 })
 
 const entryOfRecovered = (stream: number, recovered: RecoveredStream): PartitionEntry => ({
@@ -363,6 +364,7 @@ const entryOfRecovered = (stream: number, recovered: RecoveredStream): Partition
   promised: recovered.promised,
   hostedAt: recovered.hostedAt,
   dropped: recovered.dropped,
+  hasProducers: recovered.hasProducers,
   epochs: recovered.epochs.toPairs()
 })
 
@@ -384,6 +386,7 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     hostedAt: store.hostedAt,
     // Until the next log has repeated the note of the drop, only this hides the frames of the former one.
     dropped: store.followsDrop && store.isBlank,
+    hasProducers: store.hasPartialProducers || !store.producers.isEmpty,
     epochs: store.epochs.toPairs()
   }
   if (!clean) return entry

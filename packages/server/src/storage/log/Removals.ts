@@ -9,10 +9,12 @@
  */
 import { DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
 import { Effect, Queue } from "effect"
-import type { Disk, DiskError } from "../../io/Disk.ts"
+import { type Disk, type DiskError, diskCallback } from "../../io/Disk.ts"
 import type { Wal, WalFailed } from "../wal/Wal.ts"
 import { DELETED_SUFFIX } from "./DirectoryName.ts"
 import type { SegmentFileHandles } from "./SegmentFileHandles.ts"
+import type { Segments } from "./Segments.ts"
+import { markStart } from "./StartMarker.ts"
 
 /** Of the disk: with less of it free nothing waits. */
 const ROOM_SHARE_MIN = 0.1
@@ -28,8 +30,12 @@ export interface RemovalParts {
 interface Removal {
   readonly path: string
   /** The log that it was a part of. Once that is abandoned the file has gone with its directory, and the path may be another's. */
-  readonly of: { readonly isAbandoned: boolean } | undefined
+  readonly of: Segments | undefined
 }
+
+/** Logs whose start the WAL does not know, each with the offset below which its files go. */
+const unnotedStarts = (due: ReadonlyArray<Removal>): ReadonlyMap<Segments, number> =>
+  new Map(due.flatMap(({ of }) => (of?.isStartUnnoted ? [[of, of.removedBelow]] : [])))
 
 export class Removals {
   readonly #parts: RemovalParts
@@ -61,7 +67,9 @@ export class Removals {
   /** On the caller's thread: only at the stop. Deleted topics are left to the next start, which finds them. Throws `DiskError`. */
   finishNow(): void {
     const { disk, handles } = this.#parts
-    for (const { path, of } of this.#due(Number.POSITIVE_INFINITY)) {
+    const due = this.#due(Number.POSITIVE_INFINITY)
+    for (const [log, offset] of unnotedStarts(due)) if (markStart(log, offset)) disk.syncDirectory(log.directory)
+    for (const { path, of } of due) {
       if (of?.isAbandoned || disk.list(path).length > 0) continue
       handles.close(path)
       disk.remove(path)
@@ -101,7 +109,15 @@ export class Removals {
 
   /** Once the WAL's word on them is durable. Failures are left to the next start. */
   readonly #removeAll = Effect.fnUntraced(function* (this: Removals, due: ReadonlyArray<Removal>) {
+    // Before the flush: a start that is noted during the flush is not yet durable after it.
+    const unnoted = unnotedStarts(due)
     yield* this.#parts.wal.flushed
+    for (const [log, offset] of unnoted) {
+      if (!markStart(log, offset)) continue
+      yield* diskCallback((done) => this.#parts.disk.syncDirectoryLater(log.directory, done)).pipe(
+        Effect.catch(({ message }) => Effect.logWarning(`Cannot sync the log start in ${log.directory}. ${message}`))
+      )
+    }
     for (const { path, of } of due) {
       if (of?.isAbandoned) {
         this.#parts.handles.close(path)

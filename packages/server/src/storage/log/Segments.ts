@@ -40,6 +40,10 @@ export class Segments {
   notCleanable: string | undefined
   /** The log has ended here. The names of its files may be those of a later log of the same partition: none is touched any more. */
   isAbandoned = false
+  /** The log start moved but the WAL had no room to note it; `noteLogStart` is tried again by retention. */
+  isStartUnnoted = false
+  /** End of the last file that `removeBelow` has removed. */
+  removedBelow = 0
   /** Cut in memory, not yet on disk. */
   #cuts: Array<{ readonly file: SegmentFile; readonly removed: boolean }> = []
 
@@ -157,6 +161,7 @@ export class Segments {
     for (const file of this.files) {
       if (file.endOffset > offset) continue
       this.unsynced.delete(file)
+      this.removedBelow = file.endOffset
       this.#remove(file)
     }
     this.files = this.files.filter((file) => file.endOffset > offset)

@@ -59,6 +59,9 @@ export class RecoveredStream {
   /** The metadata offset at which the log began here or, `dropped`, ended. */
   hostedAt = 0
   dropped = false
+  hasProducers = false
+  /** Base offset of the oldest batch that has a frame in the WAL. */
+  firstFrameOffset = Number.POSITIVE_INFINITY
   clean: CleanPartition | undefined
   #endOffset = 0
   #sorted = true
@@ -69,6 +72,7 @@ export class RecoveredStream {
   }
 
   add(batch: RecoveredBatch): void {
+    this.firstFrameOffset = Math.min(this.firstFrameOffset, batch.baseOffset)
     if (batch.written !== undefined) return this.#place(batch as PlacedBatch)
     if (batch.baseOffset < this.#endOffset) this.#sorted = false
     this.#endOffset = Math.max(this.#endOffset, batch.endOffset)
@@ -207,6 +211,7 @@ const fromCheckpoint = (entry: PartitionEntry): RecoveredStream => {
   recovered.promised = entry.promised
   recovered.hostedAt = entry.hostedAt
   recovered.dropped = entry.dropped
+  recovered.hasProducers = entry.hasProducers
   recovered.clean = entry.clean
   return recovered
 }

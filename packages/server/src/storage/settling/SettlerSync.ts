@@ -40,7 +40,7 @@ export const syncWritten = Effect.fnUntraced(function* (store: PartitionStore, w
   yield* syncFiles(context, [...writer.files, ...segments.unsynced])
   segments.unsynced.clear()
   // State at the log end: at or ahead of everything that leaves the WAL now.
-  if (!store.producers.isEmpty) yield* syncSnapshot(store)
+  yield* syncSnapshot(store)
   if (writer.filesCreated || segments.namesUnsynced || !segments.namesRecovered) yield* syncNames(store)
   if (!segments.directoryExists && writer.filesCreated) yield* syncDirectory(disk, context.directory)
   if (writer.filesCreated) segments.directoryExists = true
@@ -64,7 +64,7 @@ export const syncOwed = Effect.fnUntraced(function* (store: PartitionStore) {
       writeEpochs(store)
       for (const file of segments.files) if (file.indexesBehind) file.saveIndexes()
     })
-    if (!store.producers.isEmpty) yield* syncSnapshot(store)
+    yield* syncSnapshot(store)
     if (segments.namesUnsynced) yield* syncNames(store)
   }).pipe(
     Effect.onError(() =>
@@ -95,10 +95,13 @@ const datasync = (file: DiskFile): Effect.Effect<void, DiskError> =>
     file.datasync((error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
   })
 
-const syncSnapshot = (store: PartitionStore) =>
-  Effect.acquireUseRelease(writeSnapshot(store), datasync, (file) => Effect.sync(() => file.close())).pipe(
-    Effect.uninterruptible
-  )
+const syncSnapshot = Effect.fnUntraced(function* (store: PartitionStore) {
+  if (store.producers.isEmpty && !store.hasPartialProducers) return
+  // Once the WAL has recycled the batches, only the checkpoint shows that a snapshot is missing.
+  if (!store.checkpointHasProducers) store.context.controlWritten(0)
+  if (store.hasPartialProducers) return
+  yield* Effect.acquireUseRelease(writeSnapshot(store), datasync, (file) => Effect.sync(() => file.close()))
+}, Effect.uninterruptible)
 
 export const syncFiles = (context: StoreContext, files: ReadonlyArray<SegmentFile>) =>
   Effect.forEach(

@@ -32,9 +32,10 @@ const numbers = {
   promised: offset,
   hostedAt: offset,
   dropped: fc.boolean(),
+  hasProducers: fc.boolean(),
   epochs: list
 }
-const entry = fc.record(
+const anyEntry = fc.record(
   { ...numbers, clean },
   {
     requiredKeys: [
@@ -47,10 +48,12 @@ const entry = fc.record(
       "promised",
       "hostedAt",
       "dropped",
+      "hasProducers",
       "epochs"
     ]
   }
 )
+const entry = anyEntry.filter(({ dropped, hasProducers }) => !(dropped && hasProducers))
 const content: fc.Arbitrary<CheckpointContent> = fc.record({
   address: offset,
   clean: fc.boolean(),
@@ -96,6 +99,7 @@ const PARTITION = {
   promised: 0,
   hostedAt: 0,
   dropped: false,
+  hasProducers: false,
   epochs: [0, 0, 2, 3]
 }
 

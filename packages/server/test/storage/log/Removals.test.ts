@@ -80,3 +80,33 @@ it.live("what a crash leaves of removed files goes at the next start", () =>
     yield* world.close
   })
 )
+
+it.live.each([true, false])(
+  "files that retention removes on a full WAL are not missed after a crash (peers: %s)",
+  (hasPeers) =>
+    Effect.gen(function* () {
+      const disk = new DiskFaulty(1)
+      let world = yield* start(disk.service, { hasPeers })
+      const { store, paths } = yield* inFiles(world, 0)
+      yield* world.stores.checkpoint
+      disk.refuse = (operation, path) =>
+        operation === "allocate" || (operation === "write" && !path.includes("/wal/")) ? "ENOSPC" : undefined
+      const fillWal = () => {
+        while (store.mark(0));
+        return world.wal.full()
+      }
+      for (const offset of [2, 4]) {
+        yield* until("the WAL is full", fillWal)
+        store.startAt(offset)
+        expect(store.noteLogStart()).toBe(false)
+        yield* until("the files are gone", () => !paths.slice(0, offset).some((path) => disk.service.exists(path)))
+      }
+      disk.service.syncDirectory(store.segments.directory)
+      const left = disk.crash(1)
+      yield* world.close
+      world = yield* start(left.service, { hasPeers })
+      const { failure, logStartOffset, logEndOffset } = openStream(world, 1)
+      expect([failure, logStartOffset, logEndOffset]).toEqual([undefined, 4, 5])
+      yield* world.close
+    })
+)

@@ -1,0 +1,170 @@
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
+import type { Disk } from "@chronik-effect/server/io/Disk.ts"
+import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
+import { readSnapshots } from "@chronik-effect/server/storage/log/PartitionStoreSnapshots.ts"
+import { Effect, Logger } from "effect"
+import { expect, it } from "vitest"
+import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { appendWaiting, makeBatch, openStream, SETTINGS, start, type World } from "./PartitionStoreWorld.ts"
+
+const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
+  Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
+
+const open = (world: World) =>
+  openStream(world, 1, { ...SETTINGS, segmentBytes: 100_000, producerExpirationMs: Number.MAX_SAFE_INTEGER })
+
+const inTransaction = (producerId: number, baseSequence: number) =>
+  buildBatch([{ timestamp: 1000, value: new Uint8Array(25_000) }], {
+    producerId,
+    producerEpoch: 0,
+    baseSequence,
+    transactional: true
+  })
+
+const abort = (producerId: number) =>
+  buildMarkerBatch({ producerId, producerEpoch: 0, committed: false, coordinatorEpoch: 0, timestamp: 1000 })
+
+const records = (producerId: number) => [0, 1, 2].map((sequence) => inTransaction(producerId, sequence))
+
+const write = (world: World, batches: ReadonlyArray<Uint8Array>) =>
+  Effect.forEach(batches, (batch) => appendWaiting(world, open(world), batch))
+
+/** Writes to another partition until the WAL has recycled everything before. */
+const pushOut = Effect.fnUntraced(function* (world: World) {
+  world.settler.begin()
+  const filler = openStream(world, 99)
+  for (let i = 0; i < 30; i++) yield* appendWaiting(world, filler, makeBatch({ records: 1, bytes: 30_000 }))
+  yield* world.wal.flushed
+  yield* world.settler.idle
+})
+
+const crash = Effect.fnUntraced(function* (disk: DiskFaulty, world: World) {
+  yield* world.wal.flushed
+  const left = disk.crash(1)
+  yield* world.close
+  return left
+})
+
+/** The older snapshot knows producer 1's transaction as open, and the newer one as aborted. The WAL holds neither. */
+const twoSnapshots = Effect.gen(function* () {
+  const disk = new DiskFaulty(1)
+  const world = yield* start(disk.service)
+  // The first checkpoint is older than the first producer.
+  yield* write(world, [makeBatch({ records: 1, bytes: 30_000 })])
+  yield* pushOut(world)
+  for (const batches of [records(1), [abort(1), ...records(2)]]) {
+    yield* write(world, batches)
+    yield* pushOut(world)
+  }
+  const store = open(world)
+  const [newer, older] = readSnapshots(store.segments).map(({ path }) => path) as [string, string]
+  return { disk, world, store, newer, older }
+})
+
+const stateOf = ({ producers }: PartitionStore) => ({
+  aborted: producers.transactions.aborted.map(({ firstOffset, lastOffset }) => [firstOffset, lastOffset]),
+  open: [1, 2, 3].map((producerId) => producers.transactions.firstOffsetOf(producerId)),
+  duplicate: producers.check(inTransaction(2, 2), 0, 1000).duplicate?.baseOffset
+})
+const STATE = { aborted: [[1, 4]], open: [-1, 5, -1], duplicate: 7 }
+
+const stateAfterStart = Effect.fnUntraced(function* (disk: DiskFaulty) {
+  const world = yield* start(disk.service)
+  const state = stateOf(open(world))
+  yield* world.close
+  return state
+})
+
+const HARMS = {
+  missing: (disk: Disk["Service"], path: string) => disk.remove(path),
+  damaged: (disk: Disk["Service"], path: string) => {
+    const file = disk.open(path, "write")
+    file.write(Uint8Array.of(0xff), 0, 1, 41)
+    file.close()
+  }
+}
+
+it.each([
+  ["missing", "both"],
+  ["missing", "the newer one"],
+  ["damaged", "both"],
+  ["damaged", "the newer one"]
+] as const)("rebuilds the state from the log if snapshots are %s: %s", (harm, which) =>
+  run(
+    Effect.gen(function* () {
+      const { disk, world, store, newer, older } = yield* twoSnapshots
+      expect(stateOf(store)).toEqual(STATE)
+      const left = yield* crash(disk, world)
+      for (const path of which === "both" ? [newer, older] : [newer]) HARMS[harm](left.service, path)
+      expect(yield* stateAfterStart(left)).toEqual(STATE)
+    })
+  )
+)
+
+it("rebuilds the state if the snapshots were lost during a graceful shutdown, and the node crashes later", () =>
+  run(
+    Effect.gen(function* () {
+      const { disk, world, newer, older } = yield* twoSnapshots
+      yield* world.close
+      for (const path of [newer, older]) disk.service.remove(path)
+      disk.service.syncDirectory(newer.slice(0, newer.lastIndexOf("/")))
+      expect(yield* stateAfterStart(yield* crash(disk, yield* start(disk.service)))).toEqual(STATE)
+    })
+  ))
+
+it("does not reopen a transaction from the older snapshot if its marker has been deleted", () =>
+  run(
+    Effect.gen(function* () {
+      const { disk, world, store, newer } = yield* twoSnapshots
+      store.startAt(store.logEndOffset)
+      const left = yield* crash(disk, world)
+      left.service.remove(newer)
+      expect((yield* stateAfterStart(left)).open[0]).toBe(-1)
+    })
+  ))
+
+it("saves no state that a read error has cut short", () =>
+  run(
+    Effect.gen(function* () {
+      const { disk, world, newer, older } = yield* twoSnapshots
+      yield* write(world, records(3))
+      const left = yield* crash(disk, world)
+      left.service.remove(newer)
+      const broken = yield* start(left.service)
+      let isReplaying = false
+      left.refuse = (operation, path) => {
+        isReplaying ||= path === older
+        return isReplaying && operation === "read" && path.endsWith(".log") ? "EIO" : undefined
+      }
+      expect(open(broken).failure?.kind).toBe("broken")
+      left.refuse = () => undefined
+      yield* pushOut(broken)
+      expect(yield* stateAfterStart(yield* crash(left, broken))).toEqual({ ...STATE, open: [-1, 5, 8] })
+    })
+  ))
+
+it("saves no state that was rebuilt from a damaged file, so that restoring the file restores the state", () =>
+  run(
+    Effect.gen(function* () {
+      const { disk, world, store, newer, older } = yield* twoSnapshots
+      const file = store.segments.find(4)
+      const { position } = file.locate(4)
+      yield* write(world, records(3))
+      const left = yield* crash(disk, world)
+      const setMagic = ({ service }: DiskFaulty, magic: number) => {
+        const handle = service.open(file.logPath, "write")
+        handle.write(Uint8Array.of(magic), 0, 1, position + 16)
+        handle.datasyncNow()
+        handle.close()
+      }
+      for (const path of [newer, older]) HARMS.damaged(left.service, path)
+      setMagic(left, 0)
+      const damaged = yield* start(left.service)
+      expect(open(damaged).failure?.kind).toBe("damaged")
+      yield* pushOut(damaged)
+      const restored = yield* crash(left, damaged)
+      setMagic(restored, 2)
+      expect(yield* stateAfterStart(restored)).toEqual({ ...STATE, open: [-1, 5, 8] })
+    })
+  ))
