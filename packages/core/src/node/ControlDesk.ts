@@ -330,6 +330,7 @@ export class ControlDesk {
     if (controller === undefined) return false
     this.#beatsTo = controller.node
     if (!this.registered) return this.#register()
+    if (this.#disk.hasStaleNote && !this.wantsToStop) this.#register()
     const partitions = [...this.#reportsFor(controller.node), ...this.#disk.reports()]
     const { problem: disk, asksForFence } = this.#disk
     this.#tell(controller.node, {

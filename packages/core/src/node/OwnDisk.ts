@@ -5,11 +5,13 @@
  * - **The node cannot apply metadata**, so it would never learn that it was replaced. Once it has fallen behind the controller, it
  *   resigns from the partitions that other replicas can lead.
  * - **The controller is of an older release** and ignores the heartbeat's word. The node asks to be fenced, as for a shutdown. If that
- *   would take a partition offline, it reports its other replicas as failed instead.
+ *   would take a partition offline, it reports its other replicas as failed instead. Such a controller does not remove the note of an
+ *   earlier one either, so a node that has recovered registers again without it.
  */
 import type { PartitionReport } from "../controller/Messages.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
-import { type DiskProblem, isWritableWithout } from "../metadata/SickNodes.ts"
+import { type DiskProblem, isSick, isWritableWithout } from "../metadata/SickNodes.ts"
+import { isLeaving } from "../metadata/Standing.ts"
 
 export type Leadership = Omit<PartitionReport, "report">
 
@@ -57,6 +59,13 @@ export class OwnDisk {
 
   get asksForFence(): boolean {
     return this.problem !== undefined && this.#isControllerOld && this.#led().areAllMovable
+  }
+
+  /** Not for a node that is leaving: its registration could undo its removal. */
+  get hasStaleNote(): boolean {
+    if (this.problem !== undefined || !this.#isControllerOld) return false
+    const image = this.#image()
+    return isSick(image.brokers, this.#node) && !isLeaving(image, this.#node)
   }
 
   /** For the next heartbeat. */

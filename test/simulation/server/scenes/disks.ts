@@ -1,6 +1,6 @@
 /** Full and stalled disks: the node gives way to healthy ones, stays useful where there are none, and rejoins. */
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
-import { isSick } from "@chronik-effect/core/metadata/SickNodes.ts"
+import { diskProblemOf, isSick } from "@chronik-effect/core/metadata/SickNodes.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
@@ -212,19 +212,39 @@ const configure = (scene: Scene, node: ServerNode, value: string): void => {
 }
 
 /** The answers of the controller lose what 6c70fb8 does not say, and heartbeats what it does not read. */
-const oldController = (withLonePartition: boolean) => (scene: Scene) => {
-  const sick = scene.othersThan(scene.controller)[0]!
-  const { node, disk, image } = begun(scene, sick)
-  if (!withLonePartition) scene.ask("the deletion", (kafka) => deleteTopic(kafka, "alone"))
-  for (const incoming of scene.cluster.nodes.map(switchOf)) {
+const downgradeController = (scene: Scene): void => {
+  for (const node of scene.cluster.nodes) {
+    const incoming = switchOf(node)
     const { controls } = incoming
     incoming.controls = (from, message) => {
       if (message._tag === "HeartbeatAnswer") return controls(from, { ...message, knowsDisks: false })
       if (message._tag !== "Heartbeat") return controls(from, message)
       const { disk: _, ...heartbeat } = message.heartbeat
-      controls(from, { ...message, heartbeat })
+      // That release neither writes nor removes a note, so the heartbeat must agree with the note that exists.
+      const disk = diskProblemOf(imageAt(node)!.brokers.get(from))
+      controls(from, { ...message, heartbeat: disk === undefined ? heartbeat : { ...heartbeat, disk } })
     }
   }
+}
+
+const oldControllerFindsNote = (scene: Scene): void => {
+  const sick = scene.othersThan(scene.controller)[0]!
+  const { node, disk, image } = begun(scene, sick)
+  becomeSick(scene, node, "full")
+  scene.until("the controller notes it", () => isSick(image().brokers, sick))
+  downgradeController(scene)
+  scene.pass(500)
+  disk.cure()
+  scene.until("the note is removed", () => !isSick(image().brokers, sick))
+  scene.until("it is in sync again", () => image().topic("t")!.partitions[0]!.isr.includes(sick))
+  rest(scene)
+}
+
+const oldController = (withLonePartition: boolean) => (scene: Scene) => {
+  const sick = scene.othersThan(scene.controller)[0]!
+  const { node, disk, image } = begun(scene, sick)
+  if (!withLonePartition) scene.ask("the deletion", (kafka) => deleteTopic(kafka, "alone"))
+  downgradeController(scene)
   becomeSick(scene, node, "full")
   scene.until("another node leads", () => image().topic("t")!.partitions[0]!.leader !== sick, RESUME_MS)
   write(scene, "t", 3)
@@ -337,6 +357,7 @@ export const DISK_SCENES: ReadonlyArray<Play> = [
   },
   { name: "an older controller fences a node with a full disk", nodes: 3, broker, play: oldController(false) },
   { name: "an older controller leaves a full node what only it has", nodes: 3, broker, play: oldController(true) },
+  { name: "a node that recovers under an older controller rejoins", nodes: 3, broker, play: oldControllerFindsNote },
   {
     name: "a single node reports a full and a stalled disk",
     nodes: 1,
