@@ -65,6 +65,20 @@ export class Reassignment {
     return failureOf(this.#work, tracked, node) === "stopped"
   }
 
+  /**
+   * The leader need not wait `replica.lag.time.max.ms` to learn that it lacks this replica: it has stopped, or its node runs with another
+   * disk (rule 18). A node that was removed while it was down may still return, so it gets that time.
+   */
+  #neverAnswers(tracked: Tracked, node: number): boolean {
+    const { image, settledVersion } = tracked
+    const isReplaced = (one: ReplicaId) =>
+      one.node === node && this.#work.image.brokers.get(node)?.fenced === false && this.#isGivenUp(one)
+    return (
+      this.#isStopped(tracked, node) ||
+      (settledVersion === image.configVersion && countedReplicas(image).some(isReplaced))
+    )
+  }
+
   /** A learner that fails again and again must not be copied in a tight loop. */
   #waitsForFailedLearner(tracked: Tracked): boolean {
     const { nowMs, options } = this.#work
@@ -178,7 +192,7 @@ export class Reassignment {
       case "Remove": {
         assert(step.node !== image.leader, "a leader is never removed while it leads (rule 17)")
         // The leader has all that was committed, and each election in the set that is left will ask it.
-        const lacksQuorum = tracked.lacking || (tracked.serves && this.#isStopped(tracked, step.node))
+        const lacksQuorum = tracked.lacking || (tracked.serves && this.#neverAnswers(tracked, step.node))
         if (!tracked.confirmed && !(step._tag === "Abandon" && lacksQuorum)) return undefined
         return {
           replicas: image.replicas.filter((node) => node !== step.node),

@@ -67,7 +67,30 @@ const behind = (scene: Scene): void => {
   takenIn(scene)
 }
 
+const oneOfTwo =
+  (lost: "leader" | "follower" | "leader and controller" | "follower and controller") => (scene: Scene) => {
+    const others = scene.othersThan(scene.controller)
+    const node = lost.endsWith("controller") ? scene.controller : others[0]!
+    const replicas = lost.startsWith("leader") ? [node, others[1]!] : [others[1]!, node]
+    scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, assignments: [replicas] }))
+    write(scene)
+    wipe(scene, node)
+    const survivor = () => scene.partition(others[1]!, TOPIC)!
+    scene.until("all serve", () => scene.cluster.serves)
+    const sinceMs = scene.kernel.nowMs()
+    write(scene)
+    scene.must("writes resume within 2 s", scene.kernel.nowMs() - sinceMs < 2_000)
+    scene.must("no record is lost", survivor().logEndOffset === 2)
+    scene.until("the new disk has a copy", () => scene.partition(node, TOPIC)?.logEndOffset === 2)
+  }
+
 export const EMPTY_DISK_SCENES: ReadonlyArray<Play> = [
+  ...(["leader", "follower", "leader and controller", "follower and controller"] as const).map((lost) => ({
+    name: `writes to two replicas resume soon after the ${lost} returns with an empty disk`,
+    nodes: 3,
+    broker: { "replica.lag.time.max.ms": "30000" },
+    play: oneOfTwo(lost)
+  })),
   { name: "all disks are replaced by empty ones, one after the other", nodes: 3, play: inTurns },
   { name: "a change of the voters that is refused leaves nothing that waits", nodes: 3, play: behind }
 ]
