@@ -175,10 +175,16 @@ const Cleaning = Layer.unwrap(
 
 const Scrubbing = Layer.unwrap(
   Effect.map(MetadataStore, (metadata) =>
-    Scrub.layer(() => ({
-      bytesPerSecond: metadata.brokerConfig().integer("log.scrub.bytes.per.second"),
-      intervalMs: metadata.brokerConfig().integer("log.scrub.interval.ms")
-    }))
+    Scrub.layer(
+      () => ({
+        bytesPerSecond: metadata.brokerConfig().integer("log.scrub.bytes.per.second"),
+        intervalMs: metadata.brokerConfig().integer("log.scrub.interval.ms")
+      }),
+      (changed) =>
+        metadata.subscribe(({ brokerConfigsChanged }) => {
+          if (brokerConfigsChanged) changed()
+        })
+    )
   )
 )
 

@@ -4,7 +4,7 @@
  * It reads as a consumer of old data does, with every check of `PartitionStoreRead`, and a read that finds damage fails the replica.
  * A damaged log that passes is healthy again: retention may have deleted the damaged file. Records that are only in the WAL are not read.
  */
-import { Context, Duration, Effect, Layer } from "effect"
+import { Context, Duration, Effect, Layer, Queue } from "effect"
 import { supervise } from "../../actor/Supervisor.ts"
 import { gapProblem, sizeOnDisk, sizeProblem } from "../log/FileCheck.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
@@ -30,20 +30,25 @@ export interface ScrubStats {
 
 export class Scrub extends Context.Service<Scrub, { readonly stats: Readonly<ScrubStats> }>()("chronik/Scrub") {}
 
-/** The first pass begins so long after the start, and a changed setting takes effect within this time. */
-const CHECK_MS = 60_000
+/** Calls `changed` when the settings may have changed. Returns the function that unsubscribes. */
+export type Subscribe = (changed: () => void) => () => void
+
+/** The first pass begins so long after the start, unless the interval is shorter. */
+const FIRST_PASS_MS = 60_000
 /** What a small read counts against the rate: it costs a seek. */
 const READ_BYTES_MIN = 64 * 1024
 
 interface Scrubber {
   readonly settings: () => ScrubSettings
+  /** Completes when the settings may have changed. */
+  readonly changed: Effect.Effect<void>
   readonly stats: ScrubStats
 }
 
-const pace = Effect.fnUntraced(function* ({ settings, stats }: Scrubber, bytes: number) {
+const pace = Effect.fnUntraced(function* ({ settings, changed, stats }: Scrubber, bytes: number) {
   stats.bytesRead += bytes
   stats.passBytesDone += bytes
-  while (settings().bytesPerSecond === 0) yield* Effect.sleep(CHECK_MS)
+  while (settings().bytesPerSecond === 0) yield* changed
   yield* Effect.sleep(Duration.millis((Math.max(bytes, READ_BYTES_MIN) / settings().bytesPerSecond) * 1_000))
 })
 
@@ -84,34 +89,55 @@ const scrub = (scrubber: Scrubber, store: PartitionStore): Effect.Effect<void> =
   })
 }
 
-const make = Effect.fnUntraced(function* (settings: () => ScrubSettings) {
+const nowMs = Effect.clockWith((clock) => Effect.succeed(Number(clock.monotonicTimeNanosUnsafe()) / 1e6))
+
+/** Waits until the scrub is on and the interval, but at most `pauseMsMax`, has passed. */
+const pause = Effect.fnUntraced(function* ({ settings, changed }: Scrubber, pauseMsMax: number) {
+  const sinceMs = yield* nowMs
+  while (true) {
+    const { bytesPerSecond, intervalMs } = settings()
+    const leftMs = sinceMs + Math.min(intervalMs, pauseMsMax) - (yield* nowMs)
+    if (bytesPerSecond === 0) yield* changed
+    else if (leftMs > 0) yield* Effect.timeoutOption(changed, Math.ceil(leftMs))
+    else return
+  }
+})
+
+const make = Effect.fnUntraced(function* (settings: () => ScrubSettings, subscribe: Subscribe) {
   const stores = yield* PartitionStores
+  const changes = yield* Queue.sliding<void>(1)
+  const unsubscribe = subscribe(() => void Queue.offerUnsafe(changes, undefined))
+  yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
   const stats: ScrubStats = { bytesRead: 0, passes: 0, passBytes: 0, passBytesDone: 0 }
+  const scrubber: Scrubber = { settings, changed: Queue.take(changes), stats }
   const pass = Effect.gen(function* () {
     // Failed logs go first: an operator who has restored a file waits for the result.
     const all = [...stores.all()].sort((a, b) => Number(b.failure !== undefined) - Number(a.failure !== undefined))
     stats.passBytes = all.reduce((bytes, store) => bytes + store.segments.bytes, 0)
     stats.passBytesDone = 0
-    for (const store of all) if (!store.deleted) yield* scrub({ settings, stats }, store)
+    for (const store of all) if (!store.deleted) yield* scrub(scrubber, store)
     stats.passBytesDone = stats.passBytes
     stats.passes++
   })
   yield* supervise(
-    { name: "scrub", part: "log", waits: { time: "its next read" }, restart: "always" },
+    {
+      name: "scrub",
+      part: "log",
+      waits: { queue: "a change of its settings", time: "its next read" },
+      restart: "always"
+    },
     Effect.gen(function* () {
-      let pausedMs = Number.POSITIVE_INFINITY
+      yield* pause(scrubber, FIRST_PASS_MS)
       while (true) {
-        const stepMs = Math.min(CHECK_MS, settings().intervalMs)
-        yield* Effect.sleep(stepMs)
-        pausedMs += stepMs
-        if (settings().bytesPerSecond === 0 || pausedMs < settings().intervalMs) continue
         yield* pass
-        pausedMs = 0
+        yield* pause(scrubber, Number.POSITIVE_INFINITY)
       }
     })
   )
   return Scrub.of({ stats })
 })
 
-export const layer = (settings: () => ScrubSettings): Layer.Layer<Scrub, never, PartitionStores> =>
-  Layer.effect(Scrub, make(settings))
+export const layer = (
+  settings: () => ScrubSettings,
+  subscribe: Subscribe
+): Layer.Layer<Scrub, never, PartitionStores> => Layer.effect(Scrub, make(settings, subscribe))
