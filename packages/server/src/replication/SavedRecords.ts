@@ -33,7 +33,7 @@ const CONFLICTS_CHECK_MS = 2_000
 const TRUNCATED_CHECK_MS = 600_000
 const SAVES_AT_ONCE = 8
 
-interface Save {
+export interface Save {
   readonly store: PartitionStore
   readonly discard: Discard
   frame: Frame<Uint8Array> | undefined
@@ -46,6 +46,7 @@ interface Parts {
   readonly written: Effect.Effect<void>
   /** Hands a frame to its replica again. */
   readonly redeliver: (frame: Frame<Uint8Array>) => void
+  readonly truncatedBytesMax: number
 }
 
 const KIND = "records-conflict"
@@ -132,7 +133,7 @@ export class SavedRecords {
   /** Counts the bytes until the next check finds the real sizes. */
   #hasRoom(bytes: number): boolean {
     this.#truncatedBytes += bytes + FILE_BYTES
-    return this.#truncatedBytes <= TRUNCATED_BYTES_MAX
+    return this.#truncatedBytes <= this.#parts.truncatedBytesMax
   }
 
   #finish(save: Save, state: SaveState): void {
@@ -226,7 +227,12 @@ export const makeSavedRecords = Effect.fnUntraced(function* (
   { written }: ReplicaWrites,
   frames: FrameQueue
 ) {
-  const parts: Parts = { context, written, redeliver: (frame) => frames.receive(frame) }
+  const parts: Parts = {
+    context,
+    written,
+    redeliver: (frame) => frames.receive(frame),
+    truncatedBytesMax: TRUNCATED_BYTES_MAX
+  }
   const saved = new SavedRecords(parts, yield* NodeHealth, yield* Queue.unbounded<Save>())
   const waits = { queue: "records to save", time: "the next check of saved records" }
   yield* supervise({ name: "saved records", part: "partitions", waits, restart: "always" }, saved.run)
