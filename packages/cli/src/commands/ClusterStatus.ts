@@ -76,7 +76,7 @@ function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
     ...some(problems, describeProblem),
     ...some(rejecting, (partition) => `${nameOf(partition)}  ${rejectionOf(partition)}`),
     ...some(behind, (partition) => `${nameOf(partition)}  behind: ${partition.behind.join(", ")}`),
-    ...some(moves ?? [], (move) => `${nameOf(move)}  ${changeOf(move)}`),
+    ...some(moves ?? [], (move) => `${nameOf(move)}  ${changeOf(move)}; waits for ${awaitedBy(move, health)}`),
     ...(fragile === 0
       ? []
       : [
@@ -101,6 +101,38 @@ const changeOf = ({ adding, removing }: Move): string =>
     ...(adding.length === 0 ? [] : [`moves to ${adding.join(", ")}`]),
     ...(removing.length === 0 ? [] : [`leaves ${removing.join(", ")}`])
   ].join(", ") || "is being reassigned"
+
+/** Problems that keep a node from taking part in a reassignment. */
+const holdsUp = (problem: NodeProblem, move: Move): boolean =>
+  problem.kind === "replica-failed"
+    ? nameOf(problem) === nameOf(move) && !move.adding.includes(problem.node)
+    : ["down", "no-controller", "disk-full", "disk-stalled"].includes(problem.kind)
+
+/** The first obstacle that the metadata and the health reports show. The controller does not publish its own reason. */
+function awaitedBy(move: Move, { controller, nodes, partitions, problems, trouble }: ClusterHealth): string {
+  const isMoved = (one: Pick<Move, "topic" | "partition">) =>
+    one.topic === move.topic && one.partition === move.partition
+  const { leader = -1, replicas = [] } = partitions.find(isMoved) ?? {}
+  if (controller < 0) return "a controller"
+  if (leader < 0) return "a leader"
+  const staying = [...new Set([...replicas, ...move.adding])].filter((node) => !move.removing.includes(node))
+  const obstacleOn = (node: number): ReadonlyArray<string> => {
+    const kind = nodes.some((one) => one.node === node)
+      ? problems.find((one) => one.node === node && holdsUp(one, move))?.kind
+      : "not registered"
+    return kind === undefined ? [] : [`node ${node} (${kind})`]
+  }
+  const ofNew = move.adding.flatMap(obstacleOn)
+  if (ofNew.length > 0) return ofNew.join(", ")
+  const behind = trouble.find(isMoved)?.behind ?? []
+  const others = staying.flatMap(obstacleOn)
+  const copying = move.adding.filter((node) => behind.includes(node) || !replicas.includes(node))
+  if (copying.length > 0) return [`the copy on node ${copying.join(", ")}`, ...others].join(", ")
+  if (others.length > 0) return others.join(", ")
+  const lagging = staying.filter((node) => behind.includes(node))
+  if (lagging.length > 0) return `node ${lagging.join(", ")} to catch up`
+  return "the controller's next step (in a rolling upgrade, a removal waits for the last node)"
+}
 
 const some = <A>(all: ReadonlyArray<A>, line: (one: A) => string): ReadonlyArray<string> => [
   ...all.slice(0, SHOWN_MAX).map((one) => `  ${line(one)}`),

@@ -168,7 +168,23 @@ describe("a topic of which one partition moves", () => {
     await using cluster = await startCluster(({ apiKey }) =>
       apiKey === ListPartitionReassignmentsApi.key ? { topics: [{ name: "t", partitions }] } : undefined
     )
-    expect((await cluster.run("cluster", "status")).stdout).toContain("  t-0  is being reassigned\n")
+    expect((await cluster.run("cluster", "status")).stdout).toContain("  t-0  is being reassigned; waits for ")
+  })
+
+  it.each([
+    ["a leader", { partitionIndex: 1, addingReplicas: [1] }],
+    ["node 2 (down)", { partitionIndex: 0, addingReplicas: [2] }],
+    ["node 7 (not registered)", { partitionIndex: 0, addingReplicas: [7] }],
+    ["the copy on node 1", { partitionIndex: 2, addingReplicas: [1] }]
+  ])("is said by the status to wait for %s", async (reason, move) => {
+    const partitions = [{ replicas: [1], removingReplicas: [], ...move }]
+    const copied = { partitionIndex: 2, leaderId: 2, replicaNodes: [2, 1], isrNodes: [2] }
+    await using cluster = await startCluster(({ apiKey }, usual) => {
+      if (apiKey === MetadataApi.key)
+        return { ...usual, topics: [{ name: "t", partitions: [LED, LEADERLESS, copied] }] }
+      return apiKey === ListPartitionReassignmentsApi.key ? { topics: [{ name: "t", partitions }] } : undefined
+    })
+    expect((await cluster.run("cluster", "status")).stdout).toContain(`; waits for ${reason}`)
   })
 
   it("names the partition that is sent elsewhere", async () => {

@@ -38,6 +38,10 @@ const isLost = (image: MetadataImage, { node, directoryId }: ReplicaId): boolean
 const survivingLearner = (image: MetadataImage, partition: PartitionImage): ReplicaId | undefined =>
   learners(partition).find((learner) => isLive(image.brokers, learner))
 
+/** The metadata does not say whether a replica has stopped, and no election chooses a stopped one. */
+const ELECTION_HINT =
+  ' If "cluster status" reports replica-failed for it, repair it first (docs/operations.md, "A damaged replica"). To elect a replica that has not failed, set unclean.leader.election.enable=true.'
+
 /** Why the partition must not be reset: a replica may still have records. */
 const obstacle = (image: MetadataImage, partition: PartitionImage): string | undefined => {
   const awaited = learners(partition).filter((learner) => !isLive(image.brokers, learner))
@@ -47,7 +51,7 @@ const obstacle = (image: MetadataImage, partition: PartitionImage): string | und
   if (!isLive(image.brokers, holder)) {
     return `Node ${node} is down and may return with its replica. Start it. If its disk is lost, start it with an empty disk or run "cluster remove-node ${node}", and then try again.`
   }
-  const hint = partition.leader === -1 ? " To elect that replica, set unclean.leader.election.enable=true." : ""
+  const hint = partition.leader === -1 ? ELECTION_HINT : ""
   return `Node ${node} is running and has a replica, so the partition is not lost.${hint}`
 }
 

@@ -13,11 +13,11 @@ import {
   sizeInBytes
 } from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
-import { Data, Effect } from "effect"
+import { Cause, Data, Effect } from "effect"
 import { decompress } from "../io/Compression.ts"
 import type { AppendFailed } from "../replication/Append.ts"
 import type { Partition } from "../replication/Partition.ts"
-import type { Read } from "../storage/log/PartitionStore.ts"
+import { type Read, StorageError } from "../storage/log/PartitionStore.ts"
 
 /** The log could not be read to its end: the coordinator does not serve from half a state. */
 export class CoordinatorLogUnreadable extends Data.TaggedError("CoordinatorLogUnreadable")<{
@@ -73,6 +73,11 @@ export const partitionLog = (partition: Partition): CoordinatorLog => {
   }
 }
 
+const reasonOf = (cause: Cause.Cause<unknown>): string => {
+  const error = Cause.squash(cause)
+  return error instanceof StorageError ? error.message : Cause.pretty(cause)
+}
+
 const readSome = (partition: Partition, offset: number, end: number): Effect.Effect<Read, CoordinatorLogUnreadable> =>
   Effect.suspend(() => {
     const read = partition.read(offset, end, READ_BYTES, true)
@@ -81,7 +86,7 @@ const readSome = (partition: Partition, offset: number, end: number): Effect.Eff
     Effect.catchCause((cause) =>
       Effect.fail(
         new CoordinatorLogUnreadable({
-          message: `${partition.topic}-${partition.partition} cannot be read at offset ${offset}: look at the disk of this node`,
+          message: `${partition.topic}-${partition.partition} cannot be read at offset ${offset}. ${reasonOf(cause)}`,
           cause
         })
       )

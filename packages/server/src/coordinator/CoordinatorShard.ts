@@ -81,6 +81,9 @@ const MAILBOX_MAX = 16_384
 const ROUND_MAX = 1_024
 /** How long a request waits for a shard that loads, before its client is told to come again. */
 const LOADING_PATIENCE_MS = 250
+/** Between two attempts to load; doubles each time. */
+const RELOAD_MS_MIN = 50
+const RELOAD_MS_MAX = 1_000
 /** Length fields, deltas and the like of one record. */
 const RECORD_OVERHEAD_BYTES = 40
 const BATCH_OVERHEAD_BYTES = 61
@@ -205,10 +208,8 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   }
 
   readonly #run = Effect.gen({ self: this }, function* (this: CoordinatorShard<Machine, Command, Record, Response>) {
-    // Closed while it loaded from a log that is no longer here: no further attempt would end otherwise.
-    if (this.#closed !== ErrorCode.NONE) return
-    const machine = this.#kind.makeMachine()
-    yield* this.#load(machine)
+    const machine = yield* this.#loadWhenReadable()
+    if (machine === undefined) return
     while (this.#closed === ErrorCode.NONE) {
       this.#schedule(machine)
       this.#round = yield* Queue.takeBetween(this.#mailbox, 1, ROUND_MAX)
@@ -219,6 +220,28 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     for (const message of this.#round) this.#refuse(message, this.#closed)
     this.#round = []
   })
+
+  /** An unreadable log is no defect of the coordinator. It tries until the log is readable; undefined if it closes first. */
+  readonly #loadWhenReadable = Effect.fnUntraced(
+    { self: this },
+    function* (this: CoordinatorShard<Machine, Command, Record, Response>) {
+      let logged = ""
+      for (let attempt = 0; this.#closed === ErrorCode.NONE; attempt++) {
+        const machine = this.#kind.makeMachine()
+        const loaded = yield* Effect.result(this.#load(machine))
+        if (loaded._tag === "Success") return machine
+        const { message } = loaded.failure
+        if (message !== logged && this.#closed === ErrorCode.NONE) {
+          yield* Effect.logError(
+            `The coordinator of ${this.log.name} is unavailable until it can read its log. ${message}`
+          )
+        }
+        logged = message
+        yield* Effect.sleep(Math.min(RELOAD_MS_MIN * 2 ** attempt, RELOAD_MS_MAX))
+      }
+      return undefined
+    }
+  )
 
   readonly #load = Effect.fnUntraced(
     { self: this },

@@ -77,6 +77,8 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   readonly #warm = new Map<number, WarmRead>()
   /** By peer: where the last read from the store began. */
   readonly #readFrom = new Map<number, number>()
+  /** By peer: the last read error that was logged. */
+  readonly #readErrors = new Map<number, string>()
   /** A write threw: later ones must not reach the log without it. */
   #isBroken = false
   #notedMicros = Number.NEGATIVE_INFINITY
@@ -329,9 +331,14 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       readable(this, node)
     })
     const failed = (cause: Cause.Cause<unknown>) =>
-      Effect.logError(
-        `${topic}-${partition} cannot be read for node ${node} at offset ${from}; it is tried again. ${Cause.pretty(cause)}`
-      ).pipe(Effect.andThen(Effect.sleep(READ_AGAIN_MS)), Effect.andThen(tryAgain))
+      Effect.suspend(() => {
+        const error = Cause.squash(cause)
+        const reason = error instanceof StorageError ? error.message : Cause.pretty(cause)
+        const line = `${topic}-${partition} cannot be read for node ${node} at offset ${from}; it is tried again. ${reason}`
+        if (this.#readErrors.get(node) !== line) this.#store.context.report(line)
+        this.#readErrors.set(node, line)
+        return Effect.andThen(Effect.sleep(READ_AGAIN_MS), tryAgain)
+      })
     runFork(
       this.#store.readCold(cold).pipe(
         Effect.tap((read) =>
@@ -353,6 +360,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     for (const { read } of this.#warm.values()) if (read !== undefined) release(read)
     this.#warm.clear()
     this.#readFrom.clear()
+    this.#readErrors.clear()
   }
 
   /**

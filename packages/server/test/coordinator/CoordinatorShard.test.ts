@@ -18,7 +18,7 @@ import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import { describe, expect, it } from "@effect/vitest"
-import { Effect, Fiber, Scheduler, type Scope } from "effect"
+import { Effect, Fiber, Logger, Scheduler, type Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { Deadlines } from "../../src/actor/Deadlines.ts"
 import { restarts } from "../../src/actor/Supervisor.ts"
@@ -413,6 +413,22 @@ describe("a coordinator's shard", () => {
       log.replay = replay
       yield* TestClock.adjust(100)
       expect(asked.pollUnsafe()).toMatchObject({ value: { errorCodes: [ErrorCode.NONE] } })
+    })
+  )
+
+  virtual("logs an unreadable log once, and loads when it is readable again", () =>
+    Effect.gen(function* () {
+      const log = new MemoryLog()
+      const { replay } = log
+      log.replay = () => Effect.fail(new CoordinatorLogUnreadable({ message: "A checksum is wrong." }))
+      const lines: Array<string> = []
+      const logger = Logger.make(({ message }) => void lines.push(String(message)))
+      const shard = yield* Effect.provide(open(log), Logger.layer([logger]))
+      yield* TestClock.adjust(10_000)
+      expect(lines).toEqual([expect.stringMatching(/^The coordinator .* A checksum is wrong\.$/)])
+      log.replay = replay
+      yield* TestClock.adjust(1_000)
+      expect(yield* shard.ask(commit(1))).toMatchObject({ errorCodes: [ErrorCode.NONE] })
     })
   )
 

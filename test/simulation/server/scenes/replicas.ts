@@ -162,6 +162,9 @@ const unreadable = (scene: Scene): void => {
   away.start()
   scene.until("the leader says so", () => leader.errors.some((line) => line.includes("cannot be read for node")))
   write(scene, "the others go on")
+  scene.pass(3_000)
+  const lines = leader.errors.filter((line) => line.includes("cannot be read for node"))
+  scene.must(`it says so once, without a stack trace: ${lines}`, lines.length === 1 && !lines[0]!.includes("\n"))
   disk.refuse = refuse
   scene.until("the follower gets it later", () => scene.partition(away.node, TOPIC)?.logEndOffset === large + 1)
 }
