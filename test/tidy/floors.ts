@@ -161,6 +161,8 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/storage/settling/Settler.ts", "the pause before a full disk is tried again"],
   ["packages/server/src/storage/wal/DiskWatch.ts", "the period of its checks while the disk is busy or sick"],
   ["packages/server/src/replication/PartitionReplica.ts", "the pause before a log that refused is read again"],
+  ["packages/server/src/replication/ReplicaWrites.ts", "the pause before a full disk is tried again"],
+  ["packages/server/src/coordinator/CoordinatorShard.ts", "the pause before an unreadable log is loaded again"],
   ["packages/server/src/peer/PeerLink.ts", "the pause between two connects, and the period of pings"],
   ["packages/server/src/peer/PeerLinks.ts", "the period in which silent connections are closed"],
   ["packages/server/src/client/kafka/KafkaClient.ts", "the pause between two attempts"],

@@ -68,3 +68,11 @@ it("waits for nodes of an earlier release, except for the removed one", () => {
   expect(commandOf(image).node).not.toBe(1)
   expect(refusalOf(after(image, register(2, 1, "d2", true)))).toContain("Upgrade these nodes first")
 })
+
+it("suggests an unclean election only for a replica that has not failed", () => {
+  const image = clusterWith([1, 2])
+  const topic = image.topic("t")!
+  const offline = { ...partitionOf(image), leader: -1 }
+  const { message } = Result.getOrThrow(Result.flip(decideReset(image, topic, offline)))
+  expect(message).toMatch(/replica-failed for it, repair it first.*has not failed, set unclean/)
+})
