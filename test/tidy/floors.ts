@@ -152,6 +152,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
     "packages/server/src/coordinator/TransactionEndings.ts",
     "the pause before a partition without a leader is tried again"
   ],
+  ["packages/server/src/cluster/DamagedStart.ts", "the pause before the cluster is asked again"],
   ["packages/server/src/network/KafkaListener.ts", "the period of the idle sweep"],
   ["packages/server/src/storage/cleaning/LogCleaner.ts", "the pause between rounds, and the brake on its I/O"],
   ["packages/server/src/storage/cleaning/Retention.ts", "the period of retention"],

@@ -7,20 +7,23 @@
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
 import { isMember, maySend } from "@chronik-effect/core/node/Membership.ts"
 import { asksFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
-import { Deferred, Effect, Exit, Layer } from "effect"
+import { Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { supervise } from "./actor/Supervisor.ts"
 import { serveTraces } from "./admin/traces/TraceTunnel.ts"
 import { NodeRefused, NodeRemoved, writeClusterFile } from "./cluster/ClusterFile.ts"
 import { ClusterHost } from "./cluster/ClusterHost.ts"
+import { damageOf, giveUpDirectory } from "./cluster/DamagedStart.ts"
 import { Formation, SelfIdentity } from "./cluster/Formation.ts"
 import { explainLongStart } from "./cluster/LongStart.ts"
 import { LostHistory } from "./cluster/LostHistory.ts"
 import { NodeLife } from "./cluster/NodeLife.ts"
 import { makeOldLives } from "./cluster/OldLives.ts"
+import { followRefills } from "./cluster/Refilling.ts"
+import { serveRefills } from "./cluster/RefillTunnel.ts"
 import { layerLogging } from "./config/Logging.ts"
 import { NodeConfig, type NodeConfigShape, type NodeConfigValues, type PeerSetting } from "./config/NodeConfig.ts"
 import { layerTransactionPeers } from "./coordinator/TransactionPeers.ts"
-import { beginSettling, directoryOf, type Ground, layerNode } from "./Layers.ts"
+import { beginSettling, directoryOf, type Ground, groundOf, layerIdentity, layerNode } from "./Layers.ts"
 import { liveBrokerViews } from "./metadata/ClusterView.ts"
 import { ControllerOrders } from "./metadata/ControllerOrders.ts"
 import { MetadataLog } from "./metadata/MetadataLog.ts"
@@ -198,6 +201,7 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
       life.leave = node.leave
       yield* warnOfSharedAddresses(config)
       yield* beginSettling
+      yield* followRefills(directory)
       yield* supervise(
         { name: "membership", waits: { deferred: "a refusal by the cluster" }, restart: "never" },
         Effect.map(ended, (error) => Deferred.doneUnsafe(life.refused, Exit.succeed(error.message)))
@@ -213,20 +217,45 @@ const TunnelServices = Layer.effectDiscard(
     const { image } = yield* MetadataStore
     const { quorum } = yield* MetadataLog
     const traces = yield* serveTraces
+    const refills = yield* serveRefills
     const { serve } = yield* PeerTunnels
     serve((from, kind, handlers) => {
       if (!isMember({ image, configuration: () => quorum().configuration }, from)) return undefined
+      if (kind === "refill") return refills(from, handlers)
       return kind === "kafka" ? connectInside(nodePrincipal(from), handlers) : traces(handlers)
     })
   })
 )
 
-/** A node among its peers under the configuration that is provided. */
-export const layerAmong = (config: NodeConfigShape, life: Life, ground?: Ground) => {
+/** Builds a layer that may be built again: if that fails, all of its parts are closed first. */
+const buildAnew = <A, E, R>(layer: Layer.Layer<A, E, R>) =>
+  Effect.flatMap(Effect.flatMap(Effect.scope, Scope.fork), (scope) =>
+    Effect.onError(Layer.buildWithScope(Layer.fresh(layer), scope), (cause) =>
+      Scope.close(scope, Exit.failCause(cause))
+    )
+  )
+
+/** A node among its peers under the configuration that is provided. If its files are damaged, it starts once more without them. */
+export const layerAmong = (config: NodeConfigShape, life: Life, ground: Ground = groundOf(config)) => {
   const peers = config.peers ?? []
+  const directory = directoryOf(config)
   const Registration = layerRegistration(config, life)
   const Node = layerNode(config, { Metadata: layerMetadata(config, peers), Replicas, Registration }, ground)
-  return Layer.provideMerge(TunnelServices, Node)
+  const start = buildAnew(Layer.provideMerge(TunnelServices, Node))
+  const Asking = layerPeers(config, peers).pipe(
+    Layer.provideMerge(layerIdentity(config, ground)),
+    Layer.provideMerge(ground.disk)
+  )
+  return Layer.effectContext(
+    Effect.catch(start, (error) =>
+      Effect.gen(function* () {
+        const damage = damageOf(error)
+        if (damage === undefined) return yield* Effect.fail(error)
+        yield* Effect.provide(giveUpDirectory(directory, peers, damage), Layer.fresh(Asking))
+        return yield* start
+      })
+    )
+  )
 }
 
 /** A whole node of a cluster as a layer; it serves when the layer is built. */

@@ -44,6 +44,7 @@ import type * as Partitions from "./replication/Partitions.ts"
 import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
 import * as Scrub from "./storage/cleaning/Scrub.ts"
+import { expectedWalEnd, expectFiles } from "./storage/directory/ExpectedFiles.ts"
 import { migrate } from "./storage/directory/Migration.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
 import * as PartitionStores from "./storage/log/PartitionStores.ts"
@@ -252,7 +253,7 @@ export interface Ground {
   readonly placedBytesMin?: number
 }
 
-const groundOf = (config: NodeConfigShape): Ground => {
+export const groundOf = (config: NodeConfigShape): Ground => {
   const ephemeral = config.durability === "ephemeral"
   return {
     disk: ephemeral ? DiskMemory.layer : DiskNode.layer,
@@ -261,6 +262,37 @@ const groundOf = (config: NodeConfigShape): Ground => {
     descriptors: shareDescriptors(openFilesMax())
   }
 }
+
+export const layerIdentity = (config: NodeConfigShape, { locks }: Ground) =>
+  NodeIdentity.layer({
+    directory: directoryOf(config),
+    nodeId: config.nodeId,
+    lock: locks,
+    hasPeers: config.peers !== undefined
+  })
+
+const layerWal = (config: NodeConfigShape, ground: Ground) =>
+  Layer.effect(
+    Wal,
+    Effect.gen(function* () {
+      const { lockLost } = yield* NodeIdentity
+      const directory = directoryOf(config)
+      const hasPeers = config.peers !== undefined
+      const expectedEnd = hasPeers ? yield* expectedWalEnd(directory) : undefined
+      const wal = yield* WalLayer.make({
+        ...ground.wal,
+        directory: `${directory}/wal`,
+        durability: config.durability,
+        startBlocks: WAL_START_BLOCKS,
+        stallMs: config.broker.integer("disk.stall.timeout.ms"),
+        // Without fsync, a power cut keeps any part of the last writes.
+        expectedEnd: config.durability === "durable" ? expectedEnd : undefined,
+        lockLost
+      })
+      if (hasPeers) yield* expectFiles(directory)
+      return wal
+    })
+  )
 
 /** Who answers on it is loaded with the first connection. */
 const layerAdminPort = ({ admin }: NodeConfigShape, door: Door) =>
@@ -338,22 +370,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     BatchProposer.layer,
     layerPort(config)
   )
-  const Storage = Layer.unwrap(
-    Effect.map(NodeIdentity, ({ lockLost }) =>
-      WalLayer.layer({
-        ...ground.wal,
-        directory: `${directory}/wal`,
-        durability: config.durability,
-        startBlocks: WAL_START_BLOCKS,
-        stallMs: broker.integer("disk.stall.timeout.ms"),
-        lockLost
-      })
-    )
-  ).pipe(
-    Layer.provideMerge(
-      NodeIdentity.layer({ directory, nodeId: config.nodeId, lock: ground.locks, hasPeers: config.peers !== undefined })
-    )
-  )
+  const Storage = layerWal(config, ground).pipe(Layer.provideMerge(layerIdentity(config, ground)))
   const Logs = Layer.mergeAll(
     Cleaning,
     Scrubbing,

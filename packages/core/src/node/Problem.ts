@@ -1,8 +1,9 @@
 /** A condition on one node that an operator should know about. It lasts until the component that reported it clears it. */
 
 /**
- * - `disk-full`, `disk-stalled`: the node cannot write, so none of its replicas acknowledges records
+ * - `disk-full`, `disk-stalled`, `out-of-descriptors`: the node cannot write, so none of its replicas acknowledges records
  * - `replica-failed`: one replica is damaged or has broken an invariant; it has `topic` and `partition`
+ * - `directory-damaged`: a start found the data directory damaged, and the node is being refilled from the others
  * - `records-conflict`: committed records contradict the leader's log and were saved to a file; it has `topic` and `partition`
  * - `no-controller`: the node has had no contact with a controller for a session timeout
  * - `voters-changing`: the controller is adding or replacing a voter of the metadata log
@@ -10,12 +11,17 @@
 export const PROBLEM_KINDS = [
   "disk-full",
   "disk-stalled",
+  "out-of-descriptors",
   "replica-failed",
+  "directory-damaged",
   "records-conflict",
   "no-controller",
   "voters-changing"
 ] as const
 export type ProblemKind = (typeof PROBLEM_KINDS)[number]
+
+/** While one of these lasts, the write-ahead log stores no records. */
+export const WRITE_PROBLEMS: ReadonlyArray<ProblemKind> = ["disk-full", "disk-stalled", "out-of-descriptors"]
 
 export interface Problem {
   readonly kind: ProblemKind

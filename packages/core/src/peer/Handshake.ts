@@ -17,7 +17,7 @@ import { PEER_PROTOCOL_VERSION } from "./PeerRpcs.ts"
 export type LinkKind = "calls" | "replicas"
 
 /** A connection in both directions to a service of the called node. Opened only to a node that claims `tunnels`. */
-export type TunnelKind = "kafka" | "traces"
+export type TunnelKind = "kafka" | "traces" | "refill"
 
 export type ConnectionKind = LinkKind | TunnelKind
 
@@ -52,7 +52,7 @@ export type HandshakeMessage =
   | { readonly _tag: "Accepted" }
   | { readonly _tag: "Refused"; readonly sentence: string }
 
-const KINDS: ReadonlyArray<ConnectionKind> = ["calls", "replicas", "kafka", "traces"]
+const KINDS: ReadonlyArray<ConnectionKind> = ["calls", "replicas", "kafka", "traces", "refill"]
 /** Proven and unproven. In `Welcome`, `nextProof` follows them. */
 const CLAIM_FIELDS = 9
 const NONCE_BYTES_MIN = 16

@@ -90,6 +90,8 @@ export interface DamagedLog {
   readonly segment: number
   readonly position: number
   readonly reason: string
+  /** The block is of another version or geometry, so it may be intact. */
+  readonly isForeign?: true
 }
 
 /** What stands at a place: nothing of this log, a whole block, an unfinished or damaged one, or one of a foreign format. */
@@ -233,7 +235,9 @@ class LogScan {
         if (!this.#scanChunk(segment, chunk) && chunk === 0) break
       }
     }
-    if (this.#damage === undefined && !this.#clean) this.#searchBehind()
+    const { salt } = this.#source
+    const hasStartedSince = salt !== undefined && saltOf(salt.low, salt.high) !== this.#salt
+    if (this.#damage === undefined && (!this.#clean || hasStartedSince)) this.#searchBehind()
     if (this.#damage !== undefined) return this.#damage
     const unproven = this.#unproven()
     return {
@@ -308,7 +312,7 @@ class LogScan {
       verdict === "version"
         ? `A block has format version ${header.version}, this program knows version ${VERSION}.`
         : `A block was written with ${header.segmentChunks} chunks of 2^${header.chunkLog2} bytes a segment, this node is set to ${this.#chunks} of ${this.#chunkBytes} bytes.`
-    return this.#damaged(address, reason)
+    return { ...this.#damaged(address, reason), isForeign: true }
   }
 
   #damaged(address: number, reason: string): DamagedLog {
@@ -318,18 +322,20 @@ class LogScan {
 
   /**
    * Looks behind the end of the chain for a block that names more than the chain as durable. The missing block stood at the
-   * end or, behind a gap, at the start of the next chunk, so these two are searched whole; any later chunk counts only if
-   * its start belongs to this log.
+   * end or, behind a gap, at the start of the next chunk or of the next segment, so these are searched whole; any other chunk
+   * counts only if its start belongs to this log.
    */
   #searchBehind(): void {
     if (this.#sequence > 0) this.#missing = this.#sequence + 1
     let whole = 2
+    const next = this.#source.segments.find((segment) => segment * this.#segmentBytes >= this.#end)
     for (const segment of this.#source.segments) {
       for (let chunk = 0; chunk < this.#chunks; chunk++) {
         const base = segment * this.#segmentBytes + chunk * this.#chunkBytes
         if (base + this.#chunkBytes <= this.#end) continue
         const mine = this.#reader.lookAtHeader(this.#source.peek(segment, chunk), 0, base) === "valid"
-        if (mine || whole > 0) this.#searchChunk(this.#source.chunk(segment, chunk), base)
+        if (mine || whole > 0 || (segment === next && chunk === 0))
+          this.#searchChunk(this.#source.chunk(segment, chunk), base)
         if (this.#damage !== undefined) return
         whole--
       }

@@ -100,7 +100,9 @@ const make = Effect.fnUntraced(function* (options: {
     links.belong(clusterId)
     return Formation.of({ self, clusterId, bootstrap: { voters, learners: [] } })
   }
-  if (file !== undefined) return belong(file.clusterId, file.voters)
+  // A directory that has replaced a damaged one is no founder.
+  const isFounder = file?.voters.some(({ directoryId }) => directoryId === self.directoryId)
+  if (file !== undefined) return belong(file.clusterId, isFounder ? file.voters : [])
   // It has run on its own until now, and is the first of a cluster that others may join.
   if (!identity.fresh && (yield* holdsMetadata)) return belong(identity.clusterId, [self])
   if (options.voters.every((node) => node === self.node)) yield* refuseIfMissed(self.node)

@@ -23,7 +23,7 @@ import { attemptDisk, Disk, DiskError } from "../io/Disk.ts"
 import * as DiskNode from "../io/DiskNode.ts"
 import { recoverLog } from "../metadata/RaftRecovery.ts"
 import * as SnapshotFile from "../metadata/SnapshotFile.ts"
-import { NODE_FILE, readNodeFile } from "../storage/directory/NodeFile.ts"
+import { MOVE_INTERRUPTED, NODE_FILE, readNodeFile } from "../storage/directory/NodeFile.ts"
 import { type FrameVisitor, WalCorrupt } from "../storage/wal/Wal.ts"
 import { GEOMETRY } from "../storage/wal/WalLayer.ts"
 import { visitMetadata } from "../storage/wal/WalRecovery.ts"
@@ -43,6 +43,9 @@ export const recover = Effect.fnUntraced(function* (options: RecoveryOptions) {
   const { directory, execute } = options
   const disk = yield* Disk
   const identity = yield* readNodeFile(disk, disk.join(directory, NODE_FILE))
+  if (identity.replaces !== undefined) {
+    return yield* new RecoveryRefused({ message: `${directory} cannot be recovered: ${MOVE_INTERRUPTED}` })
+  }
   const self = { node: identity.nodeId, directoryId: identity.directoryId }
   // A node that ran alone before it got peers has no such file.
   const file = (yield* loadClusterFile(directory)) ?? { clusterId: identity.clusterId, voters: [self] }

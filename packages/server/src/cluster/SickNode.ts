@@ -1,6 +1,7 @@
 /** While this node's disk is full or stalled: tells the controller, and hands the metadata log to a healthy voter. */
 import { majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
 import { type DiskProblem, isSick } from "@chronik-effect/core/metadata/SickNodes.ts"
+import { WRITE_PROBLEMS } from "@chronik-effect/core/node/Problem.ts"
 import { Effect } from "effect"
 import { MetadataLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -53,7 +54,7 @@ export const followOwnDisk = Effect.fnUntraced(function* (
     alarm.set(host.nowMs())
   }
   const unsubscribe = (yield* NodeHealth).listen(({ kind }) => {
-    if (kind === "disk-full" || kind === "disk-stalled") follow()
+    if (WRITE_PROBLEMS.includes(kind)) follow()
   })
   if (wal.problem() !== undefined) follow()
   yield* Effect.addFinalizer(() =>

@@ -22,7 +22,11 @@ import { METADATA_STREAM, readCutFrame, readEntryFrame, readVoteFrame } from "./
 import { type SnapshotFiles, type StoredSnapshot, snapshotOf } from "./SnapshotFile.ts"
 
 /** What is on disk does not give the metadata back. Starting without it would lose topics, so the node does not start. */
-export class MetadataUnreadable extends Data.TaggedError("MetadataUnreadable")<{ readonly message: string }> {}
+export class MetadataUnreadable extends Data.TaggedError("MetadataUnreadable")<{
+  readonly message: string
+  /** The message without its advice; set only if stored bytes are wrong or missing. */
+  readonly damage?: string
+}> {}
 
 export interface RecoveredLog {
   readonly recovered: Recovered
@@ -143,20 +147,17 @@ class Frames {
   }
 }
 
+const unreadable = (damage: string, advice: string): Effect.Effect<never, MetadataUnreadable> =>
+  Effect.fail(new MetadataUnreadable({ message: `${damage} ${advice}`, damage }))
+
 const lost = (from: number, end: number): Effect.Effect<never, MetadataUnreadable> =>
-  Effect.fail(
-    new MetadataUnreadable({
-      message:
-        `The metadata log is damaged: entries ${from} to ${end - 1} are in no whole snapshot and not in the write-ahead log. ` +
-        "Restore the metadata folder of the data directory from a copy, or begin with an empty data directory."
-    })
+  unreadable(
+    `The metadata log is damaged: entries ${from} to ${end - 1} are in no whole snapshot and not in the write-ahead log.`,
+    "Restore the metadata folder of the data directory from a copy, or begin with an empty data directory."
   )
 
 const voteLost = (entryTerm: number, term: number): Effect.Effect<never, MetadataUnreadable> =>
-  Effect.fail(
-    new MetadataUnreadable({
-      message:
-        `The metadata log is damaged: it has entries of term ${entryTerm}, and the last vote in the write-ahead log is of term ${term}. ` +
-        "Restore the whole data directory from a copy, or begin with an empty one."
-    })
+  unreadable(
+    `The metadata log is damaged: it has entries of term ${entryTerm}, and the last vote in the write-ahead log is of term ${term}.`,
+    "Restore the whole data directory from a copy, or begin with an empty one."
   )

@@ -3,7 +3,7 @@
  *
  * The list is in memory. A component whose problem outlasts a restart reports it again at startup.
  */
-import type { Problem, ProblemKey, ProblemKind } from "@chronik-effect/core/node/Problem.ts"
+import { type Problem, type ProblemKey, type ProblemKind, WRITE_PROBLEMS } from "@chronik-effect/core/node/Problem.ts"
 import { Context } from "effect"
 
 export type ProblemListener = (problem: Problem, change: "reported" | "cleared") => void
@@ -37,7 +37,7 @@ export class ProblemList {
 
   /** The node accepts no writes at all. */
   get isUnavailable(): boolean {
-    return this.has("disk-full") || this.has("disk-stalled") || this.has("no-controller")
+    return WRITE_PROBLEMS.some((kind) => this.has(kind)) || this.has("no-controller")
   }
 
   /** Oldest first. */

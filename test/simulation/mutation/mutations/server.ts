@@ -2,6 +2,7 @@
 
 import type { Mutation } from "../Mutation.ts"
 import { DAMAGE_MUTATIONS } from "./damage.ts"
+import { DAMAGED_DIRECTORY_MUTATIONS } from "./damagedDirectories.ts"
 import { DISK_MUTATIONS } from "./disks.ts"
 import { SERVER_MOVE_MUTATIONS } from "./moves.ts"
 import { RESTORE_MUTATIONS } from "./restores.ts"
@@ -312,6 +313,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     scene: "a node whose removal a snapshot passes over begins anew"
   },
   ...DAMAGE_MUTATIONS,
+  ...DAMAGED_DIRECTORY_MUTATIONS,
   ...DISK_MUTATIONS,
   ...STATUS_MUTATIONS,
   ...RESTORE_MUTATIONS,

@@ -1,6 +1,7 @@
 /** Every scene, and a world in which a seed is the number of one: so a planted bug is looked for where the scene is. */
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
 import { DAMAGE_SCENES } from "./damage.ts"
+import { DAMAGED_DIRECTORY_SCENES } from "./damagedDirectories.ts"
 import { DISK_SCENES } from "./disks.ts"
 import { EMPTY_DISK_SCENES } from "./emptyDisks.ts"
 import { FAILOVER_SCENES } from "./failovers.ts"
@@ -44,7 +45,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...PLACEMENT_SCENES,
   ...LATE_PARTITION_SCENES,
   ...REMOVAL_SCENES,
-  ...DAMAGE_SCENES
+  ...DAMAGE_SCENES,
+  ...DAMAGED_DIRECTORY_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {

@@ -26,7 +26,12 @@ export interface NodeFile {
   readonly nodeId: number
   readonly directoryId: string
   readonly incarnation: number
+  /** The ID that the directory had before, while its damaged files are being moved aside (`DamagedFiles`). */
+  readonly replaces?: string
 }
+
+export const MOVE_INTERRUPTED =
+  "the node stopped while it moved damaged files aside. Start it with its --peer list, so that the cluster refills it."
 
 export class NodeFileRefused extends Data.TaggedError("NodeFileRefused")<{
   readonly path: string
@@ -80,9 +85,17 @@ export const openNodeFile: (
 export const writeNodeFile: (directory: string, file: NodeFile) => Effect.Effect<void, DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, file: NodeFile) {
     const disk = yield* Disk
-    const { format, clusterId, nodeId, directoryId, incarnation } = file
-    const text = `${JSON.stringify({ format, clusterId, nodeId, directoryId, incarnation }, undefined, 2)}\n`
+    const { format, clusterId, nodeId, directoryId, incarnation, replaces } = file
+    const text = `${JSON.stringify({ format, clusterId, nodeId, directoryId, incarnation, replaces }, undefined, 2)}\n`
     yield* tryDisk(() => writeWhole(disk, directory, NODE_FILE, new TextEncoder().encode(text)))
+  })
+
+/** Makes the directory another disk of the same node. Its starts must count higher than those of the disk before. */
+export const replaceNodeFile: (directory: string, old: NodeFile) => Effect.Effect<void, DiskError, Disk> =
+  Effect.fnUntraced(function* (directory: string, old: NodeFile) {
+    const next = yield* formatted({ nodeId: old.nodeId, clusterId: old.clusterId, hasPeers: true })
+    const incarnation = Math.max(next.incarnation, old.incarnation)
+    yield* writeNodeFile(directory, { ...next, incarnation, replaces: old.directoryId })
   })
 
 /** Changes nothing. */
@@ -130,7 +143,7 @@ const conflict = (held: NodeFile, identity: NodeIdentity): string | undefined =>
   if (identity.clusterId !== undefined && identity.clusterId !== held.clusterId) {
     return `the directory belongs to cluster ${held.clusterId}, and this node is set to cluster ${identity.clusterId}.`
   }
-  return undefined
+  return held.replaces !== undefined && identity.hasPeers !== true ? MOVE_INTERRUPTED : undefined
 }
 
 const tryDisk = <A>(run: () => A): Effect.Effect<A, DiskError> =>

@@ -8,6 +8,7 @@ import { LEFT_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { Context, Effect, Layer } from "effect"
 import { type DirectoryLocked, type LockImpossible, lockDirectory } from "../../io/DirectoryLock.ts"
 import { Disk, DiskError } from "../../io/Disk.ts"
+import { finishMove } from "./DamagedFiles.ts"
 import { NODE_FILE, type NodeFile, NodeFileRefused, openNodeFile } from "./NodeFile.ts"
 import { makeRoomForStart } from "./Reserve.ts"
 
@@ -43,7 +44,7 @@ const make = Effect.fnUntraced(function* ({ directory, nodeId, lock, hasPeers = 
   const disk = yield* Disk
   const fresh = yield* prepare(disk, directory)
   const claim = lock ? yield* lockDirectory(directory) : NOBODY_ELSE
-  const file = yield* openNodeFile(directory, { nodeId, hasPeers })
+  const file = yield* finishMove(directory, yield* openNodeFile(directory, { nodeId, hasPeers }))
   return { ...file, fresh, lockLost: claim.lost }
 })
 

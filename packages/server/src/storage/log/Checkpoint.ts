@@ -93,13 +93,11 @@ export const readCheckpoint = (disk: Disk["Service"], directory: string): Checkp
   if (!disk.exists(path)) return undefined
   const bytes = readWhole(disk, path)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  if (
-    bytes.length < HEADER_BYTES ||
-    !MAGICS.includes(view.getUint32(0, true)) ||
-    view.getUint32(4, true) !== disk.crc32(bytes.subarray(HEADER_BYTES))
-  ) {
+  const isDamage = bytes.length < HEADER_BYTES || view.getUint32(4, true) !== disk.crc32(bytes.subarray(HEADER_BYTES))
+  if (isDamage || !MAGICS.includes(view.getUint32(0, true))) {
     throw new StorageError({
       path,
+      isDamage,
       reason:
         "the checkpoint is damaged or of another version. Do not replace it with an older copy. In a cluster, start this node with an empty data directory. On a single node, restore the whole data directory from a backup."
     })

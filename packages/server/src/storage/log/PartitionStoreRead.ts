@@ -442,14 +442,18 @@ export const checkWalBatch = (store: PartitionStore, i: number, bytes: Uint8Arra
   throw readFailed(store, new StorageError({ path: store.segments.directory, reason, isDamage: true }))
 }
 
-/** Batch `i` of the WAL part: a view of the ring, or read and checked into `buffer`. Throws `StorageError`, `DiskError`. */
+/** Batch `i` of the WAL part: a view of the ring, or read and checked into `buffer`. Throws `StorageError`. */
 export const walBatch = (store: PartitionStore, i: number, buffer: Uint8Array): Uint8Array => {
   const { wal } = store.context
   const length = store.index.length(i)
   const view = wal.view(store.index.address(i), length)
   if (view !== undefined) return view
   const into = length <= buffer.length ? buffer : new Uint8Array(length)
-  wal.read(store.index.address(i), length, into, 0)
+  try {
+    wal.read(store.index.address(i), length, into, 0)
+  } catch (error) {
+    throw readFailed(store, error)
+  }
   checkWalBatch(store, i, into, 0)
   return into.subarray(0, length)
 }

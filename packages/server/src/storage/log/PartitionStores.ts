@@ -152,7 +152,9 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
 
   yield* supervise(REMOVER_FIBER, context.removals.run)
   if (context.hasPeers) yield* provePlaced(context)
-  const leaveCheckpoint = Effect.suspend(() => {
+  const leaveCheckpoint: Effect.Effect<void, WalFailed | StorageError> = Effect.suspend(() => {
+    // The metadata log still writes, and a start takes a WAL that ends before the checkpoint for damaged.
+    if (wal.stats().pendingBytes > 0) return Effect.andThen(wal.flushed, leaveCheckpoint)
     for (const store of stores.values()) finishStore(store)
     context.removals.finishNow()
     return writeCheckpointNow(context, snapshot(true))

@@ -142,7 +142,7 @@ const make = Effect.gen(function* () {
     work.backlogs.add(store)
     wake()
   }
-  const patientRound = waitingForRoom(round, () => makeRoom(parts), wake)
+  const patientRound = waitingForRoom(round, (cause) => makeRoom(parts, cause), wake)
   yield* supervise(
     { name: "settler", part: "log", waits: { queue: "a sealed segment" }, restart: "always", onDown: wake },
     Effect.gen(function* () {
@@ -202,8 +202,8 @@ const settleAll = Effect.fnUntraced(function* (
 })
 
 /** Nothing can be settled for now: nobody is to wait for it, and what is to be removed goes at once. */
-const makeRoom = ({ wal, context }: Parts): void => {
-  wal.settling(Number.POSITIVE_INFINITY)
+const makeRoom = ({ wal, context }: Parts, cause: string): void => {
+  wal.settling(Number.POSITIVE_INFINITY, cause)
   context.removals.hurry()
 }
 
@@ -216,7 +216,7 @@ const TRY_AGAIN_AFTER = "1 second"
 
 const waitingForRoom = (
   round: Effect.Effect<void, SettleError>,
-  freeRoom: () => void,
+  freeRoom: (cause: string) => void,
   tryAgain: () => void
 ): Effect.Effect<void, SettleError> => {
   let told = ""
@@ -228,7 +228,7 @@ const waitingForRoom = (
   const wait = (problem: string): Effect.Effect<void> => {
     const news = problem !== told
     told = problem
-    freeRoom()
+    freeRoom(problem)
     const sentence = `Settling waits: ${problem} Records stay in the write-ahead log and are served from there.`
     return (news ? Effect.logWarning(sentence) : Effect.void).pipe(
       Effect.andThen(Effect.sleep(TRY_AGAIN_AFTER)),

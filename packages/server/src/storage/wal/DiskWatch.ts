@@ -1,7 +1,8 @@
 /**
  * Decides whether the disk under the write-ahead log is full or stalled, and reports that to `NodeHealth`.
  *
- * - **Full**: the log rejected a frame for lack of disk space and has not allocated a useful amount since.
+ * - **Full**: the log rejected a frame for lack of room and has not allocated a useful amount since. The cluster treats a lack
+ *   of file descriptors alike, but the operator is told which it is.
  * - **Stalled**: one write or fsync of the log has been running for longer than the limit. Waiting for the settler or for
  *   a slow disk that completes its fsyncs is backpressure and does not count.
  *
@@ -9,6 +10,7 @@
  * at the edge does not move leaderships back and forth. An idle log has no timer.
  */
 import type { DiskProblem } from "@chronik-effect/core/metadata/SickNodes.ts"
+import type { Problem } from "@chronik-effect/core/node/Problem.ts"
 import { Effect } from "effect"
 import type { ProblemList } from "../../observe/NodeHealth.ts"
 import { Signal } from "./WalSignal.ts"
@@ -20,6 +22,8 @@ export interface WatchedLog {
   /** Age of the oldest disk operation in progress; 0 if there is none. */
   readonly waitingMs: () => number
   readonly isOutOfSpace: () => boolean
+  /** The error that last kept the log from growing. */
+  readonly shortage: () => string
   /** Called after `problem` has changed. */
   readonly changed: () => void
 }
@@ -36,6 +40,7 @@ export class DiskWatch {
   readonly #health: ProblemList
   readonly #signal = new Signal()
   readonly #checkMs: number
+  #reported: Problem | undefined
   #wasOverdue = false
   #healthyMs = 0
   #recoveryMs = RECOVERY_MS_MIN
@@ -72,7 +77,9 @@ export class DiskWatch {
 
   #become(problem: DiskProblem | undefined): void {
     const before = this.problem
-    if (problem === before) return
+    const old = this.#reported
+    const next = problem && this.#describe(problem)
+    if (next?.kind === old?.kind) return
     const nowMs = this.#log.nowMs()
     if (problem === undefined) this.#recoveredAtMs = nowMs
     if (before === undefined) {
@@ -80,16 +87,27 @@ export class DiskWatch {
       this.#recoveryMs = isRelapse ? Math.min(2 * this.#recoveryMs, RECOVERY_MS_MAX) : RECOVERY_MS_MIN
     }
     this.problem = problem
+    this.#reported = next
     // The new problem first, so that the node never looks healthy in between.
-    if (problem !== undefined) this.#health.report({ kind: `disk-${problem}`, message: this.#describe(problem) })
-    if (before !== undefined) this.#health.clear({ kind: `disk-${before}` })
+    if (next !== undefined) this.#health.report(next)
+    if (old !== undefined) this.#health.clear(old)
     this.#log.changed()
   }
 
-  #describe(problem: DiskProblem): string {
+  #describe(problem: DiskProblem): Problem {
     const { directory, stallMs } = this.#log
-    return problem === "full"
-      ? `The disk of ${directory} is full, so no records are stored. Free space, delete a topic or lower its retention; writes resume automatically.`
-      : `A write or fsync in ${directory} has taken more than ${stallMs} ms (disk.stall.timeout.ms), so no records are stored. Check the volume; writes resume automatically when it responds.`
+    if (problem === "stalled") {
+      const message = `A write or fsync in ${directory} has taken more than ${stallMs} ms (disk.stall.timeout.ms), so no records are stored. Check the volume; writes resume automatically when it responds.`
+      return { kind: "disk-stalled", message }
+    }
+    const cause = this.#log.shortage()
+    if (/\b(?:EMFILE|ENFILE)\b/.test(cause)) {
+      const message = `No more files can be opened, so no records are stored. ${cause} Close client connections, or raise the limit (ulimit -n, or fs.file-max for ENFILE); writes resume automatically.`
+      return { kind: "out-of-descriptors", message }
+    }
+    const message = /\b(?:ENOSPC|EDQUOT|ESHORT)\b/.test(cause)
+      ? `The disk of ${directory} is full, so no records are stored. ${cause} Free space, delete a topic or lower its retention; writes resume automatically.`
+      : `The write-ahead log in ${directory} is full, so no records are stored. ${cause} Writes resume automatically when that error ends.`
+    return { kind: "disk-full", message }
   }
 }

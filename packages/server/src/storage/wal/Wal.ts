@@ -31,10 +31,23 @@ export class WalFailed extends Data.TaggedError("WalFailed")<{ readonly reason: 
  * Bytes that were once durable can no longer be read. Not a torn tail: cutting here would drop acknowledged data. The node
  * must neither vote, promise nor lead with this directory; it rejoins with an empty one.
  */
-export class WalCorrupt extends Data.TaggedError("WalCorrupt")<{ readonly path: string; readonly reason: string }> {
+export class WalCorrupt extends Data.TaggedError("WalCorrupt")<{
+  readonly path: string
+  readonly reason: string
+  /** Another version may be able to read it. */
+  readonly isForeign?: true | undefined
+}> {
+  /** Without the advice; undefined unless bytes are wrong or missing. */
+  get damage(): string | undefined {
+    return this.isForeign ? undefined : this.finding
+  }
+
+  get finding(): string {
+    return `The write-ahead log is damaged at ${this.path}: ${this.reason.replace(/\.$/, "")}.`
+  }
+
   override get message() {
-    const reason = this.reason.endsWith(".") ? this.reason : `${this.reason}.`
-    return `The write-ahead log is damaged at ${this.path}: ${reason} Check the disk. In a cluster, start this node with an empty data directory. On a single node, restore the whole data directory from a backup.`
+    return `${this.finding} Check the disk. In a cluster, start this node with an empty data directory. On a single node, restore the whole data directory from a backup.`
   }
 }
 
@@ -61,6 +74,8 @@ export interface WalOptions {
   readonly stallMs?: number
   /** Blocks that the node's own start writes: the next segments are made ready behind them. Default 1. */
   readonly startBlocks?: number
+  /** Another file proves that the log exists and was durable up to this address. */
+  readonly expectedEnd?: number | undefined
   /** Asked before each block is reported as durable: why the directory is no longer this process's, or undefined. */
   readonly lockLost?: () => string | undefined
 }
@@ -211,9 +226,10 @@ export class Wal extends Context.Service<
     readonly release: (sequence: number) => void
     /**
      * The settler has done that part of the oldest segment. When much waits for it, producers may write as much as it does, so that
-     * each is slowed a little instead of all being stopped for a segment. Infinity: it can do nothing, and nobody is to wait for it.
+     * each is slowed a little instead of all being stopped for a segment. Infinity: it can do nothing, and nobody is to wait for it;
+     * `cause` then says why.
      */
-    readonly settling: (part: number) => void
+    readonly settling: (part: number, cause?: string) => void
     /** The next frame begins a new segment, if one is ready: what the open one holds can then be settled and released. */
     readonly endSegment: () => void
     /** Overwrites with zeroes what recycled segments, and the open one behind its end, still hold of old blocks. */

@@ -22,7 +22,8 @@ import {
 } from "@chronik-effect/core/wal/Block.ts"
 import type { CommitRing } from "./CommitRing.ts"
 import type { AlsoSynced } from "./Wal.ts"
-import type { WalSegmentFile, WalSegments } from "./WalSegments.ts"
+import type { WalSegmentFile } from "./WalFile.ts"
+import type { WalSegments } from "./WalSegments.ts"
 
 export interface WalBlock {
   sequence: number

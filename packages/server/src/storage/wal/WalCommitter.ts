@@ -16,7 +16,8 @@ import type { MeasureSet } from "../../observe/Measures.ts"
 import type { CommitRing } from "./CommitRing.ts"
 import { type BatchNotification, type WalEvents, WalFailed } from "./Wal.ts"
 import type { WalAppender, WalBlock } from "./WalAppender.ts"
-import type { WalSegmentFile, WalSegments } from "./WalSegments.ts"
+import type { WalSegmentFile } from "./WalFile.ts"
+import type { WalSegments } from "./WalSegments.ts"
 import { Signal } from "./WalSignal.ts"
 
 export const FLIGHTS_MAX = 2

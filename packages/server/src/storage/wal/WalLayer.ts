@@ -72,6 +72,7 @@ function watchDisk(
       nowMs: () => disk.nowMicros() / 1000,
       waitingMs: () => Math.max(committer.waitingMicros, segments.waitingMicros) / 1000,
       isOutOfSpace: () => segments.isOutOfSpace,
+      shortage: () => segments.shortage,
       changed: () => segments.onProgress()
     },
     health
@@ -95,7 +96,7 @@ function assemble(
   assertGeometry(geometry)
   const segmentBytes = segmentBytesOf(geometry)
   const syncs = options.durability === "durable"
-  const log = openLog(disk, options.directory, geometry, disk.crc32, salt, syncs)
+  const log = openLog(disk, options.directory, geometry, disk.crc32, salt, syncs, options.expectedEnd)
   const ring = new CommitRing(chunkBytes)
   const segmentsMax = Math.max(options.segmentsMax ?? 16, log.live.length + 1)
   const segments = new WalSegments(
@@ -203,7 +204,7 @@ function serviceOf({ geometry, log, ring, segments, appender, committer }: Parts
         frames: segment.frames
       })),
     release: (sequence) => segments.release(sequence),
-    settling: (part) => segments.settling(part),
+    settling: (part, cause) => segments.settling(part, cause),
     endSegment: () => appender.endSegment(),
     erase: segments.erase(() => appender.end),
     recovered: {

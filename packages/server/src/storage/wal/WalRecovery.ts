@@ -13,10 +13,18 @@
  * Deliberately not here: what the frames mean. Nothing is kept in memory but the runs.
  */
 import { alignUp, type Crc32, type Geometry, segmentBytesOf } from "@chronik-effect/core/wal/Block.ts"
-import { type LogSource, type Run, type Salt, scanLog, visitFrames } from "@chronik-effect/core/wal/Scanner.ts"
+import {
+  type DamagedLog,
+  type LogSource,
+  type Run,
+  type Salt,
+  scanLog,
+  visitFrames
+} from "@chronik-effect/core/wal/Scanner.ts"
 import { type Disk, type DiskFile, readWhole, writeWhole } from "../../io/Disk.ts"
 import { type FrameVisitor, WalCorrupt } from "./Wal.ts"
-import { createSegment, enlist, freeName, liveName, SLICE_BYTES, type WalSegmentFile } from "./WalSegments.ts"
+import { createSegment, enlist, freeName, liveName, type WalSegmentFile } from "./WalFile.ts"
+import { SLICE_BYTES } from "./WalSegments.ts"
 
 export interface OpenedLog {
   /** Sealed segments in order, then the empty head. */
@@ -53,7 +61,8 @@ export function openLog(
   geometry: Geometry,
   crc32: Crc32,
   salt: Salt,
-  syncs: boolean
+  syncs: boolean,
+  expectedEnd?: number
 ): OpenedLog {
   const segmentBytes = segmentBytesOf(geometry)
   disk.makeDirectory(directory)
@@ -62,10 +71,20 @@ export function openLog(
   const files = findAll(disk, directory, names, LIVE)
   const freeFiles = findAll(disk, directory, names, FREE)
   const scan = scanLog(sourceOf(files, geometry, readSalt(disk, directory, crc32)), geometry, crc32)
-  if (scan._tag === "Damaged") {
+  const refuse = (error: WalCorrupt): WalCorrupt => {
     for (const { file } of [...files, ...freeFiles]) file.close()
-    const path = disk.join(directory, liveName(scan.segment))
-    throw new WalCorrupt({ path: `${path}, byte ${scan.position}`, reason: scan.reason })
+    return error
+  }
+  if (scan._tag === "Damaged") throw refuse(corruptAt(disk, directory, scan))
+  if (expectedEnd !== undefined) {
+    if (files.length + freeFiles.length === 0)
+      throw refuse(new WalCorrupt({ path: directory, reason: "All of its segments are missing." }))
+    const position = expectedEnd % segmentBytes
+    // The start of a segment was an empty head, which proves no block.
+    if (position > 0 && (scan.runs.at(-1)?.end ?? 0) < expectedEnd) {
+      const reason = "The checkpoint shows that the log was on disk up to there, but it ends earlier."
+      throw refuse(corruptAt(disk, directory, { segment: Math.floor(expectedEnd / segmentBytes), position, reason }))
+    }
   }
   const live = liveOf(files, scan.runs, segmentBytes)
   if (syncs) secure(live, scan.unproven, segmentBytes)
@@ -90,15 +109,19 @@ export function visitMetadata(disk: Disk["Service"], directory: string, geometry
   const files = findAll(disk, directory, disk.list(directory), LIVE, "read")
   try {
     const scan = scanLog(sourceOf(files, geometry, readSalt(disk, directory, disk.crc32)), geometry, disk.crc32)
-    if (scan._tag === "Damaged") {
-      const path = disk.join(directory, liveName(scan.segment))
-      throw new WalCorrupt({ path: `${path}, byte ${scan.position}`, reason: scan.reason })
-    }
+    if (scan._tag === "Damaged") throw corruptAt(disk, directory, scan)
     visitLog({ live: liveOf(files, scan.runs, segmentBytesOf(geometry)), runs: scan.metadataBlocks }, geometry, visit)
   } finally {
     for (const { file } of files) file.close()
   }
 }
+
+const corruptAt = (
+  disk: Disk["Service"],
+  directory: string,
+  { segment, position, reason, isForeign }: Omit<DamagedLog, "_tag">
+): WalCorrupt =>
+  new WalCorrupt({ path: `${disk.join(directory, liveName(segment))}, byte ${position}`, reason, isForeign })
 
 function findAll(
   disk: Disk["Service"],

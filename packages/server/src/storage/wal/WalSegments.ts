@@ -30,26 +30,10 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Deferred, Effect, Exit } from "effect"
-import { attemptDisk, type Disk, DiskError, type DiskFile, diskCallback } from "../../io/Disk.ts"
+import { attemptDisk, type Disk, DiskError, diskCallback } from "../../io/Disk.ts"
 import { drawOnReserve, leavesRoom, openReserve } from "../directory/Reserve.ts"
+import { createSegment, enlist, freeName, isZero, liveName, synced, type WalSegmentFile } from "./WalFile.ts"
 import { Signal } from "./WalSignal.ts"
-
-export interface WalSegmentFile {
-  readonly sequence: number
-  path: string
-  readonly file: DiskFile
-  /** Bytes from the start that exist as written zeroes or old blocks. */
-  filled: number
-  /** Up to there the file may hold blocks of an earlier use, or of this one once it is released. */
-  staleBytes: number
-  readonly startAddress: number
-  /** End of the last block; meaningful once it is no longer the head. */
-  endAddress: number
-  sealed: boolean
-  released: boolean
-  /** On disk since this start. */
-  frames: number
-}
 
 export interface SegmentLimits {
   readonly directory: string
@@ -95,9 +79,6 @@ const RETRY_AFTER_NO_SPACE = "1 second"
 /** Codes that time or an operator can heal; a write that is cut short was cut by a full disk. */
 const isShortage = (error: DiskError) => ["ENOSPC", "EDQUOT", "ESHORT", "EMFILE", "ENFILE"].includes(error.code)
 
-export const liveName = (sequence: number) => `${String(sequence).padStart(20, "0")}.wal`
-export const freeName = (sequence: number) => `${String(sequence).padStart(20, "0")}.free`
-
 export class WalSegments {
   /** Ascending; the last one is the head. */
   readonly live: Array<WalSegmentFile>
@@ -119,6 +100,8 @@ export class WalSegments {
   #written = 0
   /** The last attempt to make or fill a file met a full disk. */
   noSpace = false
+  /** The error that last kept a file from being made or filled, or a segment from being settled. */
+  shortage = ""
   /** Where the log ended when a frame was rejected for lack of space; undefined once there is ample room again. */
   #ranOutAt: number | undefined
   /** An essential frame waits for room. */
@@ -192,7 +175,8 @@ export class WalSegments {
   }
 
   /** See `Wal.settling`. */
-  settling(part: number): void {
+  settling(part: number, cause?: string): void {
+    if (cause !== undefined && !this.noSpace) this.shortage = cause
     this.#settledPart = part === Number.POSITIVE_INFINITY ? part : Math.min(part, PART_MAX)
     this.onProgress()
   }
@@ -292,6 +276,7 @@ export class WalSegments {
       if (!isShortage(outcome.failure)) return yield* Effect.fail(outcome.failure)
       yield* this.#dropSpare()
       this.noSpace = true
+      this.shortage = outcome.failure.message
       this.#isReportingFailure = true
       this.#report()
       this.#isReportingFailure = false
@@ -351,12 +336,12 @@ export class WalSegments {
     return this.#isEssential && this.isOutOfSpace
   }
 
-  /** An unfinished spare does not count, because the next failure removes it. */
+  /** An unfinished spare does not count, because the next failure removes it. A whole one has room for any frame that waits. */
   get #hasRecovered(): boolean {
     const { segmentBytes, segmentsMax } = this.#limits
-    if (this.#ranOutAt === undefined || this.#isEssential || this.live.length >= segmentsMax) return false
+    if (this.#ranOutAt === undefined || this.live.length >= segmentsMax) return false
     const ahead = this.head.startAddress + this.head.filled - Math.max(this.#written, this.#ranOutAt)
-    return ahead >= segmentBytes * RECOVERED_SHARE || this.spare?.filled === segmentBytes
+    return (!this.#isEssential && ahead >= segmentBytes * RECOVERED_SHARE) || this.spare?.filled === segmentBytes
   }
 
   get #nextSequence(): number {
@@ -432,7 +417,7 @@ export class WalSegments {
   readonly #recycle = Effect.fnUntraced(function* (this: WalSegments) {
     const segment = this.live[0]!
     segment.staleBytes = Math.max(segment.staleBytes, segment.endAddress - segment.startAddress)
-    const spare = yield* this.#takeOut(segment)
+    const spare = yield* this.#unlessDeleted(segment, this.#takeOut(segment))
     this.live.shift()
     this.#released--
     this.#bySequence.delete(segment.sequence)
@@ -452,6 +437,21 @@ export class WalSegments {
     return undefined
   })
 
+  /** A file that somebody has deleted was still read through its descriptor, and nothing in it is needed any more. */
+  #unlessDeleted<A>({ file, path }: WalSegmentFile, renamed: Effect.Effect<A, DiskError>) {
+    return Effect.catchIf(
+      renamed,
+      ({ code }) => code === "ENOENT" && this.#disk.exists(this.head.path),
+      () => {
+        file.close()
+        return Effect.as(
+          Effect.logWarning(`${path} was deleted while the node ran. Its records are stored elsewhere by now.`),
+          undefined
+        )
+      }
+    )
+  }
+
   /** Closed first: whoever lets go of a file last has to free its blocks, and that is to be the thread pool. */
   #removed({ file, path }: WalSegmentFile): Effect.Effect<void, DiskError> {
     return Effect.suspend(() => {
@@ -469,8 +469,14 @@ export class WalSegments {
 
   readonly #makeSpare = Effect.fnUntraced(function* (this: WalSegments) {
     const recycled = this.free.at(-1)
-    const spare = yield* recycled === undefined ? this.#create() : attemptDisk(() => this.#rename(recycled))
+    const spare = yield* recycled === undefined
+      ? this.#create()
+      : this.#unlessDeleted(
+          recycled,
+          attemptDisk(() => this.#rename(recycled))
+        )
     if (recycled !== undefined) this.free.pop()
+    if (spare === undefined) return
     yield* this.#namesSynced
     this.#spares.push(spare)
   })
@@ -497,43 +503,3 @@ export class WalSegments {
       : Effect.void
   )
 }
-
-export function createSegment(
-  disk: Disk["Service"],
-  sequence: number,
-  path: string,
-  segmentBytes: number
-): WalSegmentFile {
-  return enlist({ file: disk.open(path, "create"), filled: 0, staleBytes: 0 }, sequence, path, segmentBytes)
-}
-
-/** A file under a (new) number: everything that belonged to its last use is forgotten. */
-export function enlist(
-  from: Pick<WalSegmentFile, "file" | "filled" | "staleBytes">,
-  sequence: number,
-  path: string,
-  segmentBytes: number
-): WalSegmentFile {
-  const startAddress = sequence * segmentBytes
-  return {
-    sequence,
-    path,
-    file: from.file,
-    filled: from.filled,
-    staleBytes: from.staleBytes,
-    startAddress,
-    endAddress: startAddress,
-    sealed: false,
-    released: false,
-    frames: 0
-  }
-}
-
-/** Most of a young log is: it need not be written again. */
-const isZero = (file: DiskFile, position: number, length: number): boolean => {
-  const bytes = Buffer.alloc(length)
-  file.read(bytes, 0, length, position)
-  return Buffer.compare(bytes, Buffer.alloc(length)) === 0
-}
-
-const synced = (file: DiskFile): Effect.Effect<void, DiskError> => diskCallback((done) => file.datasync(done))

@@ -3,7 +3,7 @@
  * what one start leaves half done is what the next one finds.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { liveName } from "@chronik-effect/server/storage/wal/WalSegments.ts"
+import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
 import { Effect, Logger } from "effect"
 import { expect, it } from "vitest"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"

@@ -1,0 +1,111 @@
+/**
+ * A start of a cluster member that finds its write-ahead log, checkpoint or metadata damaged. It asks the cluster whether the other nodes
+ * hold everything that it held (`core/metadata/Refill`). If so, the directory becomes an empty disk of the same cluster
+ * (`storage/directory/DamagedFiles`); if not, the files stay and the start fails.
+ */
+import type { Obstacle } from "@chronik-effect/core/metadata/Refill.ts"
+import type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
+import { Clock, Data, Effect } from "effect"
+import { MetadataUnreadable } from "../metadata/RaftRecovery.ts"
+import { Peers } from "../peer/Peers.ts"
+import { CheckpointLost } from "../storage/directory/ExpectedFiles.ts"
+import { replaceNodeFile } from "../storage/directory/NodeFile.ts"
+import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
+import { WalCorrupt } from "../storage/wal/Wal.ts"
+import { readClusterFile, writeClusterFile } from "./ClusterFile.ts"
+import { SelfIdentity } from "./Formation.ts"
+import { writeRefillNote } from "./Refilling.ts"
+import { askAboutRefill, type RefillResponse } from "./RefillTunnel.ts"
+
+export class RefillRefused extends Data.TaggedError("RefillRefused")<{
+  readonly damage: string
+  readonly reason: string
+}> {
+  override get message() {
+    return `${this.damage} This node cannot be refilled from the cluster, so its files stay in place. ${this.reason} To give up what only this node holds, start it with an empty data directory.`
+  }
+}
+
+/** Long enough for the other nodes to start after a power cut. */
+const PATIENCE_MS = 30_000
+const PAUSE_MS = 200
+
+const waiting = (reason: string): Obstacle => ({ reason, isFinal: false })
+const NO_CONTROLLER = waiting(
+  "No controller has responded. Check that a majority of the voters runs this release without this node and that --peer names them, then start this node again."
+)
+
+/** What is damaged, as sentences. Undefined: the error proves no damage, like a refusal by the operating system or an unknown format. */
+export const damageOf = (error: unknown): string | undefined => {
+  if (error instanceof WalCorrupt || error instanceof MetadataUnreadable) return error.damage
+  return error instanceof CheckpointLost ? error.message : undefined
+}
+
+/** Needs the lock and the peer port, so the start that failed must have been closed. */
+export const giveUpDirectory = Effect.fnUntraced(function* (
+  directory: string,
+  configured: ReadonlyArray<PeerAddress>,
+  damage: string
+) {
+  const identity = yield* NodeIdentity
+  const { nodeId: node, directoryId } = identity
+  const file = yield* readClusterFile(directory, node)
+  const clusterId = file?.clusterId ?? identity.clusterId
+  const own = yield* SelfIdentity
+  own.current = { ...own.current, clusterId, holdsMetadata: true, founders: undefined }
+  const links = yield* Peers
+  links.belong(clusterId)
+  yield* Effect.logWarning(`${damage} This node asks the cluster whether the other nodes can refill it.`)
+  const { offset, streams } = yield* awaitConsent(configured, damage)
+  // A node that ran alone before it got peers has none. With the file, an empty node can only join.
+  if (file === undefined) yield* writeClusterFile(directory, { clusterId, voters: [{ node, directoryId }] })
+  yield* writeRefillNote(directory, directoryId, { damage, clusterId, offset, streams })
+  yield* replaceNodeFile(directory, identity)
+  yield* Effect.logWarning(
+    "The other nodes hold all records. This node moves its files aside and joins as an empty disk."
+  )
+})
+
+const awaitConsent = Effect.fnUntraced(function* (configured: ReadonlyArray<PeerAddress>, damage: string) {
+  const { nodeId, directoryId } = yield* NodeIdentity
+  const links = yield* Peers
+  const startNanos = yield* Clock.monotonicTimeNanos
+  const peers = new Map(configured.map((peer) => [peer.node, peer]))
+  /** By term: the controller's time at its first response. */
+  const firstAskedMs = new Map<number, number>()
+  const isConfirmed = ({ control }: RefillResponse): boolean => {
+    if (control === null) return false
+    if (!firstAskedMs.has(control.term)) firstAskedMs.set(control.term, control.nowMs)
+    return control.confirmedMs > firstAskedMs.get(control.term)!
+  }
+  while (true) {
+    const others = [...peers.values()].filter(({ node }) => node !== nodeId)
+    links.reach(others)
+    const asked = yield* Effect.forEach(others, ({ node }) => askAboutRefill(node, directoryId), {
+      concurrency: "unbounded"
+    })
+    const responses = asked.filter((response) => response !== undefined)
+    for (const peer of responses.flatMap(({ peers }) => peers)) if (!peers.has(peer.node)) peers.set(peer.node, peer)
+    const controller = responses.find(isConfirmed)
+    const obstacle = controller === undefined ? NO_CONTROLLER : obstacleOf(controller, responses)
+    if (obstacle === null) return controller!
+    const waitedMs = Number((yield* Clock.monotonicTimeNanos) - startNanos) / 1e6
+    if (obstacle.isFinal || waitedMs >= PATIENCE_MS)
+      return yield* new RefillRefused({ damage, reason: obstacle.reason })
+    yield* Effect.sleep(PAUSE_MS)
+  }
+})
+
+const obstacleOf = (controller: RefillResponse, responses: ReadonlyArray<RefillResponse>): Obstacle | null => {
+  for (const source of controller.sources) {
+    const response = responses.find(({ node }) => node === source)
+    if (response === undefined) {
+      return waiting(
+        `Node ${source} has not confirmed that its replicas are healthy. Check that it runs this release and can be reached, then start this node again.`
+      )
+    }
+    // Its metadata may be older than the controller's.
+    if (response.obstacle !== null) return waiting(response.obstacle.reason)
+  }
+  return controller.obstacle
+}

@@ -1,0 +1,102 @@
+/**
+ * A node that is being refilled after damage: it reports `directory-damaged`, and deletes its old files once every replica counts again.
+ *
+ * `refill.<old directory ID>.json` says what it waits for. Old files without such a note are never deleted.
+ */
+import { refillState } from "@chronik-effect/core/metadata/Refill.ts"
+import { Effect, Queue, Schema } from "effect"
+import { supervise } from "../actor/Supervisor.ts"
+import { attemptDisk, Disk, type DiskError, readWhole, writeWhole } from "../io/Disk.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { NodeHealth } from "../observe/NodeHealth.ts"
+import { damagedName, deleteDamaged } from "../storage/directory/DamagedFiles.ts"
+import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
+
+const RefillNote = Schema.Struct({
+  damage: Schema.String,
+  clusterId: Schema.String,
+  offset: Schema.Int,
+  streams: Schema.Array(Schema.Int)
+})
+type RefillNote = typeof RefillNote.Type
+
+const NOTE = /^refill\.(.+)\.json$/
+const noteName = (directoryId: string): string => `refill.${directoryId}.json`
+
+/** Durable when it completes. */
+export const writeRefillNote = (
+  directory: string,
+  directoryId: string,
+  note: RefillNote
+): Effect.Effect<void, DiskError, Disk> =>
+  Effect.flatMap(Disk, (disk) =>
+    attemptDisk(() =>
+      writeWhole(disk, directory, noteName(directoryId), new TextEncoder().encode(`${JSON.stringify(note)}\n`))
+    )
+  )
+
+/** Once the node is registered: before that, its metadata may be older than the notes. */
+export const followRefills = Effect.fnUntraced(function* (directory: string) {
+  const disk = yield* Disk
+  const health = yield* NodeHealth
+  const { directoryId } = yield* NodeIdentity
+  const names = yield* attemptDisk(() => disk.list(directory))
+  // A note with the current ID is from a start that crashed before it gave up the directory.
+  const oldIds = names.flatMap((name) => NOTE.exec(name)?.[1] ?? []).filter((id) => id !== directoryId)
+  if (oldIds.length === 0) return
+  const each = oldIds.map((id) =>
+    Effect.catch(followRefill(directory, id), ({ message }) =>
+      Effect.logWarning(
+        `Cannot clean up after the refill. ${message} When the cluster is healthy, delete ${filesOf(disk, directory, id)} and ${noteName(id)}.`
+      )
+    )
+  )
+  yield* supervise(
+    { name: "refill", part: "log", waits: { queue: "a change of the metadata" }, restart: "never" },
+    Effect.andThen(
+      Effect.all(each, { concurrency: "unbounded" }),
+      Effect.sync(() => health.clear({ kind: "directory-damaged" }))
+    )
+  )
+})
+
+const filesOf = (disk: Disk["Service"], directory: string, oldId: string): string =>
+  disk.join(directory, damagedName("*", oldId))
+
+const followRefill = Effect.fnUntraced(function* (directory: string, oldId: string) {
+  const disk = yield* Disk
+  const health = yield* NodeHealth
+  const path = disk.join(directory, noteName(oldId))
+  const text = new TextDecoder().decode(yield* attemptDisk(() => readWhole(disk, path)))
+  const note = yield* Schema.decodeUnknownEffect(Schema.fromJsonString(RefillNote))(text)
+  const files = filesOf(disk, directory, oldId)
+  const message = `${note.damage} The node is being refilled from the other nodes. Its old files stay in ${files} until every replica is copied.`
+  health.report({ kind: "directory-damaged", message })
+  const kept = (yield* awaitEnd(note)) === "whole" ? yield* deleteDamaged(directory, oldId) : [files]
+  yield* attemptDisk(() => {
+    disk.remove(path)
+    disk.syncDirectory(directory)
+  })
+  if (kept.length === 0) return
+  yield* Effect.logWarning(
+    `${kept.join(", ")} may hold records that a partition has lost. These files stay until you delete them.`
+  )
+})
+
+const awaitEnd = Effect.fnUntraced(function* (note: RefillNote) {
+  const metadata = yield* MetadataStore
+  const { nodeId: node, directoryId } = yield* NodeIdentity
+  // `cluster recover` has given up the nodes that the copies were to come from.
+  if (metadata.image().clusterId !== note.clusterId) return "source-lost"
+  const changes = yield* Queue.sliding<void>(1)
+  yield* Effect.acquireRelease(
+    Effect.sync(() => metadata.subscribe(() => void Queue.offerUnsafe(changes, undefined))),
+    Effect.sync
+  )
+  const streams = new Set(note.streams)
+  while (true) {
+    const state = refillState(metadata.image(), { node, directoryId }, streams, note.offset)
+    if (state !== "copying") return state
+    yield* Queue.take(changes)
+  }
+}, Effect.scoped)

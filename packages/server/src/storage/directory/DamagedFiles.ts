@@ -1,0 +1,55 @@
+/**
+ * The files of a damaged data directory, renamed to `<name>.<old directory ID>.damaged` so that the node can start as an empty disk.
+ *
+ * One write of `node.json` decides it: it gives the directory a new ID and names the old one in `replaces`. Every start that finds this
+ * field finishes the renames before it opens anything, so the node never runs with a part of its old files. All renames stay within
+ * the data directory, where each is atomic and one fsync covers them.
+ */
+import { Effect } from "effect"
+import { attemptDisk, Disk, type DiskError, diskCallback } from "../../io/Disk.ts"
+import { CHECKPOINT_FILE } from "../log/Checkpoint.ts"
+import { type NodeFile, writeNodeFile } from "./NodeFile.ts"
+
+/** Everything else stays: the lock, keys, `cluster.json`, and records saved from conflicts. */
+const MOVED = ["wal", "metadata", CHECKPOINT_FILE, "topics"]
+
+export const damagedName = (name: string, directoryId: string): string => `${name}.${directoryId}.damaged`
+
+/** Returns `file` without `replaces`. */
+export const finishMove: (directory: string, file: NodeFile) => Effect.Effect<NodeFile, DiskError, Disk> =
+  Effect.fnUntraced(function* (directory: string, { replaces, ...file }: NodeFile) {
+    if (replaces === undefined) return file
+    const disk = yield* Disk
+    yield* attemptDisk(() => {
+      const names = disk.list(directory)
+      for (const name of MOVED) {
+        if (names.includes(name))
+          disk.rename(disk.join(directory, name), disk.join(directory, damagedName(name, replaces)))
+      }
+      disk.syncDirectory(directory)
+    })
+    yield* writeNodeFile(directory, file)
+    return file
+  })
+
+/** Deletes them, except for salvaged replicas, which only an operator deletes. Returns the paths of those. */
+export const deleteDamaged: (
+  directory: string,
+  directoryId: string
+) => Effect.Effect<ReadonlyArray<string>, DiskError, Disk> = Effect.fnUntraced(function* (
+  directory: string,
+  directoryId: string
+) {
+  const disk = yield* Disk
+  const pathOf = (name: string) => disk.join(directory, damagedName(name, directoryId))
+  const topics = pathOf("topics")
+  const replicas = (yield* attemptDisk(() => disk.list(topics))).map((name) => disk.join(topics, name))
+  const salvaged = replicas.filter((path) => path.endsWith(".salvaged"))
+  const paths = [...replicas, ...MOVED.map(pathOf)]
+  for (const path of paths) {
+    const isKept = salvaged.includes(path) || (path === topics && salvaged.length > 0)
+    if (!isKept) yield* diskCallback((done) => disk.removeLater(path, done))
+  }
+  yield* diskCallback((done) => disk.syncDirectoryLater(directory, done))
+  return salvaged
+})
