@@ -4,7 +4,7 @@ import { clusterHealth } from "@chronik-effect/server/client/kafka/ClusterHealth
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { resetPartition } from "@chronik-effect/server/client/kafka/ResetAdmin.ts"
-import { DiskError, type OpenMode } from "@chronik-effect/server/io/Disk.ts"
+import { DiskError, type OpenMode, readWhole } from "@chronik-effect/server/io/Disk.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Events } from "@chronik-effect/server/observe/EventLog.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
@@ -169,11 +169,11 @@ const crashesWhileMoving = (scene: Scene): void => {
   const node = fill(scene)
   stop(scene, node)
   flipCheckpoint(node)
-  const replicas = node.disk.service.list("/data/wal").join()
-  const startUntilEmpty = (onOperation: (path: string) => void): void => {
+  const segments = node.disk.service.list("/data/wal").join()
+  const startUntilEmpty = (onOperation: SimulatedDisk["onOperation"]): void => {
     let isEmpty = false
-    node.disk.onOperation = (_operation, path) => {
-      if (!isEmpty) onOperation(path)
+    node.disk.onOperation = (operation, path) => {
+      if (!isEmpty) onOperation(operation, path)
       if (!path.endsWith("/wal/start.tmp") || isEmpty) return
       isEmpty = true
       scene.part(1, [2, 3])
@@ -183,21 +183,27 @@ const crashesWhileMoving = (scene: Scene): void => {
     node.crash("killed")
     scene.part(1, [2, 3], false)
   }
-  const cuts: Array<SimulatedDisk> = []
+  /** By the names in the directory and the text of `node.json`. */
+  const cuts = new Map<string, SimulatedDisk>()
   const { disk } = node
-  startUntilEmpty((path) => {
-    if (cuts.length === 0 && !path.includes("refill.")) return
-    for (const loss of ["lost", "some", "torn"] as const) cuts.push(disk.snapshot(loss, cuts.length))
+  let seed = 0
+  startUntilEmpty((operation, path) => {
+    if (seed === 0 && !path.includes("refill.")) return
+    for (let i = 0; i < (operation === "rename" ? 80 : 1); i++) {
+      const cut = disk.snapshot("some", ++seed)
+      const names = cut.service.list("/data").filter((name) => !name.endsWith(".tmp"))
+      cuts.set(`${names} ${readWhole(cut.service, "/data/node.json")}`, cut)
+    }
   })
-  scene.must(`the move has many steps, not ${cuts.length}`, cuts.length > 45)
-  for (const cut of cuts) {
+  scene.must(`the move has many states, not ${cuts.size}`, cuts.size >= 9)
+  for (const cut of cuts.values()) {
     node.disk = cut
     startUntilEmpty(() => {})
     const aside = asideOn(node)
     const wal = aside.find((name) => name.startsWith("wal."))
     const kinds = aside.map((name) => name.split(".")[0]).join()
     scene.must(`all old files are aside, not ${aside}`, kinds === "partitions,topics,wal")
-    scene.must("the old log is complete", node.disk.service.list(`/data/${wal}`).join() === replicas)
+    scene.must("the old log is complete", node.disk.service.list(`/data/${wal}`).join() === segments)
   }
   node.start()
   mustHeal(scene, node)
@@ -244,11 +250,13 @@ const onlyReplica = (scene: Scene): void => {
 const otherReplicaHasFailed = (scene: Scene): void => {
   const node = fill(scene)
   stop(scene, node)
-  const { store } = scene.partition(2, TOPIC)!
-  scene.cluster.node(2).process!.call(() => store.fail({ kind: "damaged", reason: "It is damaged." }))
+  // The controller's own metadata does not show it.
+  const failed = scene.controller === 2 ? 3 : 2
+  const { store } = scene.partition(failed, TOPIC)!
+  scene.cluster.node(failed).process!.call(() => store.fail({ kind: "damaged", reason: "It is damaged." }))
   flipCheckpoint(node)
   node.start()
-  mustRefuse(scene, node, `The replica of ${TOPIC}-0 on node 2 is not healthy`)
+  mustRefuse(scene, node, `The replica of ${TOPIC}-0 on node ${failed} is not healthy`)
 }
 
 const otherReplicaIsDown = (scene: Scene): void => {

@@ -1,7 +1,7 @@
 import { isUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { Disk, readWhole, writeWhole } from "@chronik-effect/server/io/Disk.ts"
 import { make } from "@chronik-effect/server/io/DiskMemory.ts"
-import { FORMAT, openNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
+import { FORMAT, openNodeFile, replaceNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
@@ -17,6 +17,19 @@ it.effect("a new directory gets its ids once and counts its starts", () =>
     expect([isUuid(first.directoryId), isUuid(first.clusterId)]).toEqual([true, true])
     expect(second).toEqual({ ...first, incarnation: 2 })
     expect(JSON.parse(Buffer.from(readWhole(disk, "/data/node.json")).toString())).toEqual(second)
+  })
+)
+
+it.effect("a directory whose damaged files are half moved aside opens only with peers", () =>
+  Effect.gen(function* () {
+    const disk = on(make())
+    const old = yield* disk(openNodeFile("/data", { nodeId: 3, hasPeers: true }))
+    yield* disk(replaceNodeFile("/data", old))
+    const error = yield* Effect.flip(disk(openNodeFile("/data", { nodeId: 3 })))
+    expect(error.message).toContain("Start it with its --peer list")
+    const next = yield* disk(openNodeFile("/data", { nodeId: 3, hasPeers: true }))
+    expect(next).toMatchObject({ replaces: old.directoryId, incarnation: old.incarnation + 1 })
+    expect(next.directoryId).not.toBe(old.directoryId)
   })
 )
 
