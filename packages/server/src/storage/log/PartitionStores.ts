@@ -152,15 +152,13 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
 
   yield* supervise(REMOVER_FIBER, context.removals.run)
   if (context.hasPeers) yield* provePlaced(context)
-  const leaveCheckpoint: Effect.Effect<void, WalFailed | StorageError> = Effect.suspend(() => {
-    // The metadata log still writes, and a start takes a WAL that ends before the checkpoint for damaged.
-    if (wal.stats().pendingBytes > 0) return Effect.andThen(wal.flushed, leaveCheckpoint)
+  const leaveCheckpoint = () => {
     for (const store of stores.values()) finishStore(store)
     context.removals.finishNow()
     return writeCheckpointNow(context, snapshot(true))
-  })
+  }
   yield* Effect.addFinalizer(() =>
-    Effect.andThen(wal.flushed, leaveCheckpoint).pipe(
+    whenAllIsDurable(wal, leaveCheckpoint).pipe(
       Effect.catchCause((cause) =>
         Effect.logWarning("The stop could not leave a checkpoint; the next start reads the WAL.", cause)
       ),
@@ -188,6 +186,13 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     coverBelow
   })
 })
+
+/** The metadata log still writes during a stop, and a start takes a WAL that ends before the checkpoint for damaged. */
+const whenAllIsDurable = <E>(
+  wal: Wal["Service"],
+  run: () => Effect.Effect<void, E>
+): Effect.Effect<void, E | WalFailed> =>
+  Effect.flatMap(wal.flushed, () => (wal.stats().pendingBytes > 0 ? whenAllIsDurable(wal, run) : run()))
 
 const writeCheckpoint = ({ disk, dataDirectory }: StoreContext, content: CheckpointContent) =>
   Effect.mapError(
