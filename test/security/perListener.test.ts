@@ -233,6 +233,22 @@ describe("each listener has its own", () => {
     ).toEqual(Exit.succeed([true, false]))
     await expect.poll(() => isServed("B"), { timeout: 10_000 }).toBe(true)
   })
+
+  it("connection rate, which can be set at run time", async () => {
+    await using broker = await startWith(
+      { A: "PLAINTEXT", B: "PLAINTEXT" },
+      { "quota.window.num": 2, "socket.listen.backlog.size": 1 }
+    )
+    const configs = [{ name: "listener.name.b.max.connection.creation.rate", configOperation: 0, value: "1" }]
+    const resources = [{ resourceType: 4, resourceName: "1", configs }]
+    expect((await ask(broker.port, IncrementalAlterConfigsApi, { resources })).responses[0]!.errorCode).toBe(0)
+    const metadata: Use<unknown> = (connection) => connection.request(MetadataApi, { topics: [] })
+    const isServed = async (listener: string) => Exit.isSuccess(await connected(portOf(broker, listener), metadata))
+    // The second connection is delayed. Of two at once, one finds the queue full.
+    expect([await isServed("B"), await isServed("B")]).toEqual([true, true])
+    await expect.poll(() => Promise.all([isServed("B"), isServed("B")]), { timeout: 10_000 }).toContain(false)
+    expect(await Promise.all([isServed("A"), isServed("A")])).toEqual([true, true])
+  })
 })
 
 it("gives the peer port the stores of the controller listener, else of the inter-broker listener", async () => {

@@ -28,7 +28,8 @@ const NODE_WIDE =
   words(`authorizer.class.name config.providers delegation.token.expiry.time.ms delegation.token.max.lifetime.ms
   delegation.token.secret.key max.connections.per.ip max.connections.per.ip.overrides sasl.server.max.receive.size
   security.inter.broker.protocol`)
-const PER_LISTENER = words(`connection.failed.authentication.delay.ms connections.max.reauth.ms max.connections
+const PER_LISTENER = words(`connection.failed.authentication.delay.ms connections.max.reauth.ms
+  max.connection.creation.rate max.connections
   sasl.enabled.mechanisms sasl.jaas.config sasl.oauthbearer.clock.skew.seconds sasl.oauthbearer.expected.audience
   sasl.oauthbearer.expected.issuer sasl.oauthbearer.jwks.endpoint.refresh.ms sasl.oauthbearer.jwks.endpoint.url
   sasl.oauthbearer.sub.claim.name ssl.allow.dn.changes ssl.allow.san.changes ssl.cipher.suites ssl.client.auth
@@ -101,11 +102,11 @@ describe("every broker config of Kafka", () => {
       keys.filter((key) => runTimeProblem(prefix + key, "x", "SECURE:SSL") === undefined)
     const security = [...REJECTED, ...NODE_WIDE, ...PER_LISTENER]
     expect(accepted(security, PREFIX)).toEqual(
-      PER_LISTENER.filter((key) => /store|key\.password|max\.connections/.test(key))
+      PER_LISTENER.filter((key) => /store|key\.password|max\.connection/.test(key))
     )
     expect(accepted(security, "listener.name.other.")).toEqual([])
     expect(accepted(security, "").filter((key) => BROKER_CONFIGS.get(key)?.mutability !== "read-only")).toEqual(
-      words("max.connections.per.ip max.connections.per.ip.overrides max.connections")
+      words("max.connections.per.ip max.connections.per.ip.overrides max.connection.creation.rate max.connections")
     )
   })
 })

@@ -28,7 +28,7 @@ import { METADATA_STREAM } from "./metadata/RaftFrames.ts"
 import { layerStoreChanges } from "./metadata/StoreChanges.ts"
 import { AdminPort } from "./network/AdminPort.ts"
 import { makeListenerCertificates } from "./network/Certificates.ts"
-import { connectionLimitsOf } from "./network/ConnectionLimits.ts"
+import { connectionLimitsOf, connectionRatesOf, inFlightBytesMaxOf } from "./network/ConnectionLimits.ts"
 import { KafkaListener } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import { EventLog, Events } from "./observe/EventLog.ts"
@@ -183,13 +183,15 @@ const Scrubbing = Layer.unwrap(
 )
 
 /** The port, opened last, under the broker's configs of the moment. */
-const layerListener = (broker: NodeConfigShape["broker"], descriptors: DescriptorShares | undefined) =>
+const layerListener = ({ broker, listeners }: NodeConfigShape, descriptors: DescriptorShares | undefined) =>
   Layer.unwrap(
     Effect.map(MetadataStore, (metadata) =>
       KafkaListener.layerOnPort({
         drainMs: DRAIN_MS,
         requestBytesMax: broker.integer("socket.request.max.bytes"),
         connectionLimits: () => ({ ...connectionLimitsOf(metadata.brokerConfig()), descriptors }),
+        connectionRates: () => connectionRatesOf(metadata.brokerConfig(), listeners),
+        inFlightBytesMax: inFlightBytesMaxOf(broker),
         connectionsMaxIdleMs: broker.integer("connections.max.idle.ms"),
         strangerBytesMax: broker.integer("sasl.server.max.receive.size")
       })
@@ -379,7 +381,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
   )
   return Layer.merge(layerOpenDoor(door), layerOtlp(config)).pipe(
     Layer.provideMerge(Layer.effect(Started, makeStarted)),
-    Layer.provideMerge(layerListener(broker, descriptors).pipe(Layer.provide(layerDoorkeeping(config)))),
+    Layer.provideMerge(layerListener(config, descriptors).pipe(Layer.provide(layerDoorkeeping(config)))),
     Layer.provideMerge(Serving),
     Layer.provideMerge(ClientQuotas.layer),
     Layer.provideMerge(AccessControl.layer),

@@ -117,7 +117,12 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     "Most bytes in the answer to one Fetch; never more than 16 MiB, but always one whole batch.",
     { min: 1024 }
   ),
-  define("queued.max.request.bytes", "long", -1, KEPT),
+  define(
+    "queued.max.request.bytes",
+    "long",
+    -1,
+    "Bytes of received requests in memory, above which no connection is read; never more than 256 MiB."
+  ),
   define(
     "max.connections.per.ip.overrides",
     "string",
@@ -129,7 +134,13 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
         connectionOverrides(text) === undefined ? "Write IP addresses with limits: 10.0.0.1:200,[::1]:0" : undefined
     }
   ),
-  define("max.connection.creation.rate", "int", 2_147_483_647, KEPT, { min: 0, ...CLUSTER_WIDE }),
+  define(
+    "max.connection.creation.rate",
+    "int",
+    2_147_483_647,
+    "New connections per second; further ones are delayed.",
+    { min: 0, ...CLUSTER_WIDE }
+  ),
   define("max.request.partition.size.limit", "int", 2000, "Most partitions in one answer of DescribeTopicPartitions.", {
     min: 1
   }),

@@ -95,7 +95,9 @@ const HARMLESS = [
 
 const ABOUT_SECURITY =
   /^(ssl|sasl|tls|security|authorizer|principal|super|delegation|allow\.everyone|listener\.name|config\.providers|java\.security|controller\.quorum|ldap|plain|scram|oauthbearer|\w+\.authorizer|connections\.max\.reauth)\b/i
-const PER_LISTENER = /^(ssl\.|sasl\.(?!server\.max)|max\.connections$|connection\.failed\.|connections\.max\.reauth)/
+const PER_LISTENER = /^(ssl\.|sasl\.(?!server\.max)|connection\.failed\.|connections\.max\.reauth)/
+/** Every listener may have its own, and they can change at run time. */
+const LISTENER_LIMITS = ["max.connections", "max.connection.creation.rate"]
 const PER_MECHANISM = /^(sasl\.(jaas|oauthbearer)\.|connections\.max\.reauth)/
 const PROVIDER_KEY = /^config\.providers(\.[^.]+\.(class|param\.(allowed\.paths|allowlist\.pattern)))?$/
 
@@ -126,7 +128,7 @@ const verdictOfPrefixed = (name: string, { listener, mechanism, key }: ListenerK
   if (mechanism === "gssapi") return { kind: "harmless" }
   const verdict = verdictOfKey(name, key, value)
   if (verdict.kind !== "obeyed") return verdict
-  if (PER_LISTENER.test(key)) {
+  if (PER_LISTENER.test(key) || LISTENER_LIMITS.includes(key)) {
     return mechanism === undefined || PER_MECHANISM.test(key)
       ? verdict
       : rejected(name, `does not depend on the mechanism. Write ${shown(listenerKey(listener, key))}`)
@@ -158,12 +160,12 @@ export const runTimeProblem = (name: string, value: string, protocols: string | 
   if (verdict.kind === "rejected") return verdict.message
   if (verdict.kind !== "obeyed" || !isAboutSecurity(name)) return undefined
   const { listener, key } = parseListenerKey(name) ?? { listener: undefined, key: name }
-  if (!isStoreKey(key) && key !== "max.connections") {
+  if (!isStoreKey(key) && !LISTENER_LIMITS.includes(key)) {
     return `${shown(name)} cannot be changed at run time. Change it in the node's configuration and restart the node.`
   }
   if (protocols === undefined) return `${shown(name)} belongs to one node. Give the broker id.`
   const fitting = listElements(protocols)
-    .filter((pair) => key === "max.connections" || pair.endsWith("SSL"))
+    .filter((pair) => LISTENER_LIMITS.includes(key) || pair.endsWith("SSL"))
     .map((pair) => listenerKey(pair.split(":")[0]!, key))
   if (listener !== undefined && fitting.includes(name)) return undefined
   return fitting.length === 0

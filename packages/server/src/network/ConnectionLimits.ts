@@ -1,8 +1,9 @@
 /** The limits on client connections, from the broker's configs of the moment. */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { connectionOverrides } from "@chronik-effect/core/config/ConnectionOverrides.ts"
-import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
-import type { ConnectionLimits } from "./KafkaListener.ts"
+import { type Listener, listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { type ConnectionRates, NO_RATES } from "./ConnectionRate.ts"
+import { type ConnectionLimits, listenerDefaults } from "./KafkaListener.ts"
 
 export const connectionLimitsOf = (broker: BrokerConfig): ConnectionLimits => ({
   connectionsMax: broker.integer("max.connections"),
@@ -10,3 +11,26 @@ export const connectionLimitsOf = (broker: BrokerConfig): ConnectionLimits => ({
   overrides: connectionOverrides(broker.text("max.connections.per.ip.overrides") ?? ""),
   listenerMax: (listener) => Number(broker.text(listenerKey(listener, "max.connections")) ?? Number.POSITIVE_INFINITY)
 })
+
+const RATE = "max.connection.creation.rate"
+
+export const connectionRatesOf = (broker: BrokerConfig, listeners: ReadonlyArray<Listener>): ConnectionRates => {
+  const interBroker = broker.text("inter.broker.listener.name") ?? broker.text("security.inter.broker.protocol")
+  return {
+    ofNode: broker.integer(RATE),
+    ofListener: (listener) => {
+      // Earlier releases stored this key at run time without checking its value.
+      const rate = Number.parseInt(broker.text(listenerKey(listener, RATE)) ?? "", 10)
+      return Number.isNaN(rate) ? NO_RATES.ofListener(listener) : rate
+    },
+    exemptListener: listeners.length > 1 ? interBroker?.toUpperCase() : undefined,
+    burstSeconds: broker.integer("quota.window.size.seconds") * Math.max(1, broker.integer("quota.window.num") - 1),
+    waitingMax: broker.integer("socket.listen.backlog.size")
+  }
+}
+
+/** Whole requests and partly received ones are each limited to the result, so each kind gets half of `queued.max.request.bytes`. */
+export const inFlightBytesMaxOf = (broker: BrokerConfig): number => {
+  const bytes = broker.integer("queued.max.request.bytes")
+  return bytes > 0 ? Math.min(listenerDefaults.inFlightBytesMax, bytes / 2) : listenerDefaults.inFlightBytesMax
+}

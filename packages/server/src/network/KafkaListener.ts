@@ -12,7 +12,7 @@
 
 import { canonicalHost } from "@chronik-effect/core/security/HostAddress.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
-import { Context, Deferred, Duration, Effect, Exit, Layer, type Scope } from "effect"
+import { Clock, Context, Deferred, Duration, Effect, Exit, Layer, type Scope } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
 import { type SecurityProtocol, usesSasl } from "../config/Listeners.ts"
 import type { ListenError, NetSocket } from "../io/Net.ts"
@@ -21,6 +21,7 @@ import { openPipe } from "../io/Pipe.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import type { Certificates } from "./Certificates.ts"
 import { Connection, type ConnectionHandler } from "./Connection.ts"
+import { ConnectionRate, type ConnectionRates, NO_RATES, type Timers } from "./ConnectionRate.ts"
 import { type Doorkeeper, Doorkeepers } from "./Doorkeeper.ts"
 import { KafkaPort, type KafkaPortOptions } from "./KafkaPort.ts"
 import { RequestHandler } from "./RequestHandler.ts"
@@ -42,6 +43,8 @@ export interface ConnectionLimits {
 export interface KafkaListenerOptions extends Partial<Omit<TrafficLimits, "idleSweepsMax" | "stuckSweepsMax">> {
   /** Asked for each new connection: they may change while the node runs. */
   readonly connectionLimits?: () => ConnectionLimits
+  /** Asked for each new connection, too. */
+  readonly connectionRates?: () => ConnectionRates
   /** `connections.max.idle.ms`. */
   readonly connectionsMaxIdleMs?: number
   /** After this time a peer is given up that holds the node's receive memory and sends nothing. */
@@ -56,6 +59,7 @@ export interface KafkaListenerOptions extends Partial<Omit<TrafficLimits, "idleS
 
 export const listenerDefaults: Required<KafkaListenerOptions> = {
   connectionLimits: () => ({ connectionsMax: 10_000, connectionsPerIpMax: 10_000 }),
+  connectionRates: () => NO_RATES,
   connectionsMaxIdleMs: 600_000,
   stuckMs: 10_000,
   strangerMs: 10_000,
@@ -122,7 +126,8 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
     warnings.warn,
     yield* FlightRecorder
   )
-  const connections = new Connections(traffic, handler, options.connectionLimits, yield* Doorkeepers, {
+  const rate = new ConnectionRate(options.connectionRates, yield* makeTimers)
+  const connections = new Connections(traffic, handler, options.connectionLimits, rate, yield* Doorkeepers, {
     most: options.strangersMax,
     sweeps: Math.ceil(options.strangerMs / sweepMs)
   })
@@ -135,7 +140,7 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
   )
   yield* sweeping(connections, warnings, sweepMs)
   for (const listener of port.listeners) {
-    listener.socket.accept((accepted) => connections.add(accepted, listener), connections.acceptFailed)
+    listener.socket.accept((accepted) => connections.arrive(accepted, listener), connections.acceptFailed)
   }
   return KafkaListener.of({
     host: port.host,
@@ -147,6 +152,15 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
     hasReferences: () => traffic.slabs.hasReferences,
     shutdown
   })
+})
+
+const makeTimers: Effect.Effect<Timers, never, Scope.Scope> = Effect.gen(function* () {
+  const [clock, scope] = [yield* Clock.Clock, yield* Effect.scope]
+  const run = Effect.runForkWith(yield* Effect.context<never>())
+  return {
+    nowMs: () => Number(clock.monotonicTimeNanosUnsafe()) / 1e6,
+    after: (delayMs, callback) => void run(Effect.forkIn(Effect.delay(Effect.sync(callback), delayMs), scope))
+  }
 })
 
 /** How a connection has come: by a listener, or from within the node. */
@@ -172,6 +186,7 @@ class Connections implements ConnectionHandler {
   /** Connections that were not admitted and whose peers have to wait before they learn it. */
   private readonly turnedAway: Set<NetSocket> = new Set()
   private readonly limits: () => ConnectionLimits
+  private readonly rate: ConnectionRate
   /** Open connections by the address of their peer. */
   private readonly byAddress = new Map<string, number>()
   private readonly byListener = new Map<string, number>()
@@ -191,6 +206,7 @@ class Connections implements ConnectionHandler {
     traffic: Traffic,
     handler: typeof RequestHandler.Service,
     limits: () => ConnectionLimits,
+    rate: ConnectionRate,
     doorkeeper: Doorkeeper | undefined,
     strangerLimits: StrangerLimits
   ) {
@@ -201,15 +217,28 @@ class Connections implements ConnectionHandler {
     this.notify = handler.closed
     this.admit = handler.admit
     this.limits = limits
+    this.rate = rate
+  }
+
+  /** A connection from the network. It is added when the connection rates allow it. */
+  arrive(socket: NetSocket, way: Way): void {
+    const refusal = this.refusalFor(socket.remoteAddress, way.name)
+    if (refusal !== undefined) this.refuse(socket, refusal)
+    else if (!this.rate.offer(way.name, { start: () => this.add(socket, way), destroy: () => socket.destroy() })) {
+      this.refuse(socket, "max.connection.creation.rate is exceeded, and too many connections are waiting already.")
+    }
+  }
+
+  private refuse(socket: NetSocket, reason: string): void {
+    this.traffic.stats.connectionsRefused++
+    if (reason !== "") this.traffic.warn("refused", `A connection from ${socket.remoteAddress} was refused: ${reason}`)
+    socket.destroy()
   }
 
   readonly add = (socket: NetSocket, way: Way): void => {
     const refusal = this.refusalFor(socket.remoteAddress, way.name)
     if (refusal !== undefined) {
-      this.traffic.stats.connectionsRefused++
-      if (refusal !== "")
-        this.traffic.warn("refused", `A connection from ${socket.remoteAddress} was refused: ${refusal}`)
-      socket.destroy()
+      this.refuse(socket, refusal)
       return
     }
     if (this.admit !== undefined && !this.admit(socket.remoteAddress, () => this.turnAway(socket))) {
@@ -265,7 +294,7 @@ class Connections implements ConnectionHandler {
   /** Why there can be no further connection; empty when it has been said. */
   private refusalFor(address: string, listener: string): string | undefined {
     const { connectionsMax, connectionsPerIpMax, overrides, listenerMax, descriptors } = this.limits()
-    const open = this.all.size + this.turnedAway.size
+    const open = this.all.size + this.turnedAway.size + this.rate.waiting
     if (open >= connectionsMax) return `max.connections=${connectionsMax} are open already.`
     const override = overrides?.size ? overrides.get(canonicalHost(address)) : undefined
     if ((this.byAddress.get(address) ?? 0) >= (override ?? connectionsPerIpMax)) {
@@ -300,6 +329,7 @@ class Connections implements ConnectionHandler {
   end(onSettled: () => void, onEmpty: () => void): void {
     this.onSettled = onSettled
     this.onEmpty = onEmpty
+    this.rate.destroyWaiting()
     for (const socket of this.turnedAway) this.turnAway(socket)
     for (const connection of this.all) connection.closeWhenAnswered(null)
     this.report()

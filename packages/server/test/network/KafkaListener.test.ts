@@ -1,8 +1,10 @@
 import * as net from "node:net"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { shareDescriptors } from "@chronik-effect/server/io/Descriptors.ts"
 import { Effect, Exit, Layer } from "effect"
 import { afterEach, describe, expect, it } from "vitest"
+import { inFlightBytesMaxOf } from "../../src/network/ConnectionLimits.ts"
 import { KafkaListener } from "../../src/network/KafkaListener.ts"
 import { KafkaPort } from "../../src/network/KafkaPort.ts"
 import { RequestHandler } from "../../src/network/RequestHandler.ts"
@@ -140,6 +142,18 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("all are answered", () => clients.every((client) => client.answers.length === 4))
     // Everybody may have had one read, and one a frame, on the way when the limit was reached.
     expect(highest).toBeLessThanOrEqual(8 * MIB + 12 * 1.25 * MIB)
+  })
+
+  it("serves requests that are larger than queued.max.request.bytes, and pauses for them", async () => {
+    const broker = new BrokerConfig("standalone", new Map([["queued.max.request.bytes", "1000"]]))
+    const { listener, connect } = await start({ inFlightBytesMax: inFlightBytesMaxOf(broker) })
+    const clients = [await connect(), await connect(), await connect()]
+    const frames = [10, MIB, 10].map((bytes, id) =>
+      requestFrame(id, Command.ANSWER, { payload: new Uint8Array(bytes) })
+    )
+    for (const client of clients) client.send(...frames)
+    await until("all are answered", () => clients.every((client) => client.answers.length === 3))
+    expect(listener.stats.pauses).toBeGreaterThan(0)
   })
 
   it("does not let half-sent frames starve the others", async () => {

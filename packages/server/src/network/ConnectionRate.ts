@@ -1,0 +1,108 @@
+/**
+ * `max.connection.creation.rate`, for the node and for each listener (KIP-612).
+ *
+ * As in Kafka, a connection over the rate is delayed, not closed, and each listener starts its connections in the order of their arrival.
+ * A waiting connection is not read. Kafka leaves it in the listen backlog; here it waits in a queue of the same size.
+ */
+import { TokenBucket } from "@chronik-effect/core/quota/TokenBucket.ts"
+
+export interface ConnectionRates {
+  /** Connections per second, all listeners together. */
+  readonly ofNode: number
+  readonly ofListener: (listener: string) => number
+  /** Does not count towards `ofNode`. */
+  readonly exemptListener: string | undefined
+  /** An idle node accepts the connections of this many seconds at once. */
+  readonly burstSeconds: number
+  /** Per listener. */
+  readonly waitingMax: number
+}
+
+const UNLIMITED = 2_147_483_647
+
+export const NO_RATES: ConnectionRates = {
+  ofNode: UNLIMITED,
+  ofListener: () => UNLIMITED,
+  exemptListener: undefined,
+  burstSeconds: 1,
+  waitingMax: 1
+}
+
+export interface Timers {
+  readonly nowMs: () => number
+  readonly after: (delayMs: number, callback: () => void) => void
+}
+
+export interface Arrival {
+  readonly start: () => void
+  readonly destroy: () => void
+}
+
+/** The key of the node's bucket. No listener has this name. */
+const NODE = ""
+
+export class ConnectionRate {
+  /** Connections in all queues. */
+  waiting = 0
+  readonly #rates: () => ConnectionRates
+  readonly #timers: Timers
+  readonly #buckets = new Map<string, TokenBucket>()
+  /** The first connection of a queue has been counted, and a timer runs for it. */
+  readonly #queues = new Map<string, Array<Arrival>>()
+
+  /** `rates` is called for each connection, because the rates can change at run time. */
+  constructor(rates: () => ConnectionRates, timers: Timers) {
+    this.#rates = rates
+    this.#timers = timers
+  }
+
+  /** Starts the connection now or when it is due. False: the listener's queue is full, and the caller closes the connection. */
+  offer(listener: string, arrival: Arrival): boolean {
+    const queue = this.#queues.get(listener) ?? []
+    if (queue.length >= this.#rates().waitingMax) return false
+    this.#queues.set(listener, queue)
+    this.waiting++
+    if (queue.push(arrival) === 1) this.#advance(listener, queue)
+    return true
+  }
+
+  destroyWaiting(): void {
+    for (const queue of this.#queues.values()) for (const arrival of queue.splice(0)) arrival.destroy()
+    this.waiting = 0
+  }
+
+  #advance(listener: string, queue: Array<Arrival>): void {
+    while (queue.length > 0) {
+      const delayMs = this.#count(listener)
+      if (delayMs === 0) this.#startFirst(queue)
+      else {
+        this.#timers.after(delayMs, () => {
+          if (queue.length > 0) this.#startFirst(queue)
+          this.#advance(listener, queue)
+        })
+        return
+      }
+    }
+  }
+
+  #startFirst(queue: Array<Arrival>): void {
+    this.waiting--
+    queue.shift()!.start()
+  }
+
+  /** Counts one connection and returns its delay. */
+  #count(listener: string): number {
+    const { ofNode, ofListener, exemptListener, burstSeconds } = this.#rates()
+    const nowMs = this.#timers.nowMs()
+    const take = (key: string, rate: number): number => {
+      // Kafka delays a connection by at most one second, so a rate of 0 acts as 1.
+      const perSecond = Math.max(1, rate)
+      const bucket = this.#buckets.get(key) ?? new TokenBucket(perSecond, perSecond * burstSeconds, nowMs)
+      this.#buckets.set(key, bucket)
+      bucket.limit(perSecond, perSecond * burstSeconds, nowMs)
+      bucket.take(1, nowMs)
+      return bucket.throttleMs(nowMs)
+    }
+    return Math.max(take(listener, ofListener(listener)), listener === exemptListener ? 0 : take(NODE, ofNode))
+  }
+}
