@@ -2,24 +2,21 @@
 import { given, injectedNames, readFile, type SourceInput } from "./Environment.ts"
 import type { KafkaProperty } from "./ServerProperties.ts"
 
-/** Empty switches off the check of host names. */
-const MEANINGFUL_IF_EMPTY = /_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM$/
-
 export class ImageVariables {
   readonly input: SourceInput
   /** The `KAFKA_*` variables that are set and have not been used, without those of Kubernetes. */
   readonly unused: Set<string>
+  /** The `KAFKA_*` variables that are set to nothing. */
+  readonly empty: ReadonlyArray<string>
 
   constructor(input: SourceInput) {
     const injected = injectedNames(input.env)
-    const isSet = (name: string) =>
-      name.startsWith("KAFKA_") && (given(input.env, name) !== undefined || MEANINGFUL_IF_EMPTY.test(name))
+    const names = Object.keys(input.env)
+      .filter((name) => name.startsWith("KAFKA_") && !injected.has(name))
+      .sort()
     this.input = input
-    this.unused = new Set(
-      Object.keys(input.env)
-        .filter((name) => isSet(name) && !injected.has(name))
-        .sort()
-    )
+    this.unused = new Set(names.filter((name) => given(input.env, name) !== undefined))
+    this.empty = names.filter((name) => input.env[name]?.trim() === "")
   }
 
   take(name: string): string | undefined {

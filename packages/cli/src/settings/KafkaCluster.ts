@@ -186,7 +186,7 @@ export function applyKafkaCluster(given: ReadonlyArray<KafkaProperty>, settling:
     attempt(settling, () => checkRoles(properties))
     attempt(settling, () => (voters === undefined ? checkAlone(properties) : applyVoters(voters, properties, settling)))
     // Kafka's default. It holds only for a controller listener with TLS: the certificates of other listeners may name other hosts.
-    const checksNames = usesTls(controller?.protocol ?? "PLAINTEXT") && !given.some(({ name }) => name === HOST_CHECK)
+    const checksNames = usesTls(controller?.protocol ?? "PLAINTEXT")
     if (checksNames && !settling.draft.broker.has(HOST_CHECK)) settling.draft.broker.set(HOST_CHECK, "https")
   } else if (controller !== undefined) checkOwnPeerPort(controller, settling)
 }

@@ -3,7 +3,7 @@
  *
  * This module only translates. `ServerProperties.ts` and `KafkaCluster.ts` decide whether a property is obeyed, harmless or rejected.
  */
-import { isAboutSecurity, JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
+import { isAboutSecurity, JAAS_FILE, keepsEmptyValue } from "@chronik-effect/core/config/SettingRule.ts"
 import { bitnamiPaths, bitnamiProperties, isBitnami, isBitnamiVariable } from "./BitnamiVariables.ts"
 import { isKafkaName } from "./BrokerSettings.ts"
 import { exists, given, readFile, type SourceInput } from "./Environment.ts"
@@ -11,7 +11,7 @@ import { ImageVariables, propertyOf } from "./ImageVariables.ts"
 import { MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
 import { byName, type Properties } from "./KafkaListeners.ts"
 import { parseProperties } from "./Properties.ts"
-import type { KafkaProperty } from "./ServerProperties.ts"
+import { type KafkaProperty, NEVER_EMPTY } from "./ServerProperties.ts"
 import { attempt, type Settling } from "./Settling.ts"
 
 /** Read by the images' start scripts; they name no property. */
@@ -60,6 +60,12 @@ function directProperties(variables: ImageVariables, settling: Settling): Readon
     if (CLIENT_KEY.test(property.name)) continue
     const twin = found.get(property.name)
     found.set(property.name, twin === undefined ? property : chooseTwin(twin, property, settling))
+  }
+  // The images write an empty variable into the file too, but derive an empty KAFKA_LISTENERS from the advertised listeners.
+  for (const variable of variables.empty) {
+    const name = keyOf(variable)
+    const counts = isAboutSecurity(name) || keepsEmptyValue(name) || (NEVER_EMPTY.has(name) && name !== "listeners")
+    if (counts && !found.has(name)) found.set(name, propertyOf(variable, name, ""))
   }
   return [...found.values()]
 }

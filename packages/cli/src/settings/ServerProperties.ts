@@ -4,7 +4,7 @@
  */
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
-import { KERBEROS_KEY, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
+import { KERBEROS_KEY, keepsEmptyValue, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
 import { DEFAULT_LISTENER, listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import * as Result from "effect/Result"
@@ -64,9 +64,13 @@ function resolveEarly(properties: Map<string, KafkaProperty>, { draft, surroundi
 const nameToShow = (name: string): string =>
   /^[\w-]+(\.[\w-]+)+$|^[a-z]{1,12}$/.test(name) ? name : "(a line that is not a property)"
 
-/** An empty value is the same as none, except that it switches off the check of host names for one listener. */
-const isUnset = (name: string, value: string): boolean =>
-  value.trim() === "" && !/^listener\..*\.ssl\.endpoint\.identification\.algorithm$/.test(name)
+/** Kafka does not start if one of these is empty. Their defaults would give the node another identity or less protection. */
+export const NEVER_EMPTY: ReadonlySet<string> = new Set([
+  "node.id",
+  "broker.id",
+  "listeners",
+  "inter.broker.listener.name"
+])
 
 /** Keys of Kerberos are passed on: whether they are harmless depends on the enabled mechanisms. */
 const isIgnored = (name: string, value: string): boolean =>
@@ -106,8 +110,9 @@ export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source
       draft.broker.set(name, value.trim())
       origins.set(name, origin)
     }
-    if (LISTENER_KEYS.includes(name)) continue
-    if (isUnset(name, value)) continue
+    const isEmpty = value.trim() === ""
+    if (isEmpty && NEVER_EMPTY.has(name)) settling.problems.push(`${where} is empty: give it a value, or remove it.`)
+    if (LISTENER_KEYS.includes(name) || (isEmpty && !keepsEmptyValue(name))) continue
     attempt(settling, () => {
       if (name === "log.dirs" || name === "log.dir") {
         if (value.includes(",")) throw usage(`${where} names several directories, and a node has one: leave one there.`)

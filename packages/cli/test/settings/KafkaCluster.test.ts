@@ -78,7 +78,7 @@ it("checks host names on a TLS controller listener, unless an empty variable swi
   const files = { "/mnt/shared/config/server.properties": [...NODE, protocols("PLAINTEXT", "SSL")].join("\n") }
   const checkOf = (env: Record<string, string>) =>
     settledWith(env, files).values.broker.get("ssl.endpoint.identification.algorithm")
-  expect([checkOf({}), checkOf({ KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM: "" })]).toEqual(["https", undefined])
+  expect([checkOf({}), checkOf({ KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM: "" })]).toEqual(["https", ""])
 })
 
 it("protects the peer port as --set overrides the file", () => {

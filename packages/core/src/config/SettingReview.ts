@@ -41,6 +41,11 @@ export interface ReviewedNode {
   readonly surroundings: Surroundings
 }
 
+const MAPPING_RULES = "ssl.principal.mapping.rules"
+const MECHANISMS = "sasl.enabled.mechanisms"
+const NAME_CLAIM = "sasl.oauthbearer.sub.claim.name"
+const TRUST_STORE = ["ssl.truststore.location", "ssl.truststore.certificates"]
+
 type Values = Map<string, string>
 type Report = (name: string, message: string) => void
 
@@ -59,7 +64,10 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
     } else if (verdict.kind === "harmless" && !BROKER_CONFIGS.has(name)) harmless.push(name)
     else if (Result.isFailure(resolved)) report(name, resolved.failure)
     else if (!name.startsWith("config.providers")) {
-      const kept = Result.flatMap(checkedValue(name, value), () => canonicalName(name, given, node.listeners))
+      const canonical = canonicalName(name, given, node.listeners)
+      // Templates leave the keys of unused listeners empty.
+      if (value === "" && Result.isFailure(canonical)) continue
+      const kept = Result.flatMap(checkedValue(name, value), () => canonical)
       if (Result.isFailure(kept)) report(name, kept.failure)
       else values.set(kept.success, value)
     }
@@ -79,6 +87,7 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
   takeJaasFile(values, node, report)
   checkMembership(values, node, report)
   const broker = new BrokerConfig("standalone", values)
+  for (const listener of node.listeners ?? []) checkEmptyValues(broker, listener, report)
   const warnings = (node.listeners ?? []).flatMap((listener) => checkListener(broker, listener, report))
   return { values, harmless, warnings, problems }
 }
@@ -137,7 +146,7 @@ const takeJaasFile = (values: Values, { listeners = [], surroundings }: Reviewed
   if (Result.isFailure(sections)) return fail(sections.failure)
   for (const { name } of withSasl) {
     const modules = sections.success.get(`${name.toLowerCase()}.KafkaServer`) ?? sections.success.get("KafkaServer")
-    if (modules === undefined || values.has(listenerKey(name, "sasl.jaas.config"))) continue
+    if (modules === undefined || values.get(listenerKey(name, "sasl.jaas.config"))) continue
     const problem = modulesProblem(modules)
     if (problem !== undefined) return fail(problem)
     const users = [...jaasUsers(modules.filter((module) => module.name?.endsWith("PlainLoginModule")))]
@@ -170,6 +179,29 @@ const checkMembership = (values: Values, { listeners, hasPeers }: ReviewedNode, 
       key,
       `${key} asks for TLS between nodes. Set security.inter.broker.protocol=SSL on all nodes at once, or PLAINTEXT to do without.`
     )
+  }
+}
+
+/** With these empty values Kafka does not start, or accepts no client on the listener. A default in their place would accept some. */
+const checkEmptyValues = (broker: BrokerConfig, listener: Listener, report: Report): void => {
+  const reject = (keys: ReadonlyArray<string>, instead: string) => {
+    const key = keys.find((one) => broker.staticValues.has(one))
+    if (key === undefined || listElements(broker.staticValues.get(key)!).length > 0) return
+    report(key, `${key} is empty, so no client could authenticate on ${listener.name}. ${instead}, or remove the key.`)
+  }
+  const own = (key: string, mechanism?: string) => listenerKey(listener.name, key, mechanism)
+  const view = listenerView(broker, listener.name)
+  if (clientAuthOf(broker, listener) !== "none") {
+    if (listener.protocol === "SSL") reject([own(MAPPING_RULES), MAPPING_RULES], "Write DEFAULT")
+    if (!TRUST_STORE.some((key) => view.text(key))) {
+      for (const key of TRUST_STORE) reject([own(key), key], "Give the authorities of the clients' certificates")
+    }
+  }
+  if (!listener.protocol.startsWith("SASL")) return
+  reject([own(MECHANISMS), MECHANISMS], "List mechanisms, such as SCRAM-SHA-512")
+  for (const mechanism of view.list(MECHANISMS)) reject([own("sasl.jaas.config", mechanism)], "Write a login module")
+  if (listenerView(broker, listener.name, "OAUTHBEARER").text("sasl.oauthbearer.jwks.endpoint.url")) {
+    reject([own(NAME_CLAIM, "OAUTHBEARER"), own(NAME_CLAIM), NAME_CLAIM], "Write sub")
   }
 }
 

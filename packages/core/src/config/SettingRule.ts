@@ -103,6 +103,18 @@ const PROVIDER_KEY = /^config\.providers(\.[^.]+\.(class|param\.(allowed\.paths|
 
 export const isAboutSecurity = (name: string): boolean => ABOUT_SECURITY.test(name)
 
+/** For these keys Kafka treats an empty value like none. */
+const UNSET_IF_EMPTY = /(^allow\.everyone\..*|^java\.security\..*|store\.type)$/
+
+/**
+ * Whether an empty value counts as a value. In Kafka it does: it replaces the default and, for a listener, the node's value, and it is
+ * invalid for a number or a choice. Outside of security an empty value is treated as unset here.
+ */
+export const keepsEmptyValue = (name: string): boolean =>
+  (isAboutSecurity(name) || name.startsWith("max.connection")) &&
+  !UNSET_IF_EMPTY.test(name) &&
+  verdictOf(name, "").kind === "obeyed"
+
 const rejected = (name: string, reason: string): Verdict => ({ kind: "rejected", message: `${shown(name)} ${reason}.` })
 
 const verdictOfKey = (name: string, key: string, value: string): Verdict => {
