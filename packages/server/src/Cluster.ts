@@ -61,7 +61,12 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
   return Reaching.pipe(
     Layer.provideMerge(PeerSwitch.layer),
     Layer.provideMerge(dev === undefined ? Links : layerSevered(dev.isCut).pipe(Layer.provideMerge(Links))),
-    Layer.provideMerge(SelfIdentity.layer(peers.map(({ node }) => node)))
+    Layer.provideMerge(
+      SelfIdentity.layer(
+        peers.map(({ node }) => node),
+        config.clusterId
+      )
+    )
   )
 }
 

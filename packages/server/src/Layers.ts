@@ -353,7 +353,13 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     )
   ).pipe(
     Layer.provideMerge(
-      NodeIdentity.layer({ directory, nodeId: config.nodeId, lock: ground.locks, hasPeers: config.peers !== undefined })
+      NodeIdentity.layer({
+        directory,
+        nodeId: config.nodeId,
+        clusterId: config.clusterId,
+        lock: ground.locks,
+        hasPeers: config.peers !== undefined
+      })
     )
   )
   const Logs = Layer.mergeAll(

@@ -12,14 +12,15 @@ import { MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
 import { byName, type Properties } from "./KafkaListeners.ts"
 import { parseProperties } from "./Properties.ts"
 import { type KafkaProperty, NEVER_EMPTY } from "./ServerProperties.ts"
+import { settingByName } from "./Setting.ts"
 import { attempt, type Settling } from "./Settling.ts"
 
 /** Read by the images' start scripts; they name no property. */
 const SCRIPT_VARIABLE =
-  /^KAFKA_(OPTS|SSL_\w+_(FILENAME|CREDENTIALS)|TLS_\w+|CERTIFICATE_PASSWORD(_FILE)?|(CLIENT|INTER_BROKER|CONTROLLER|BROKER)_(USERS?|PASSWORDS?)(_FILE)?|INITIAL_CONTROLLERS|MOUNTED_CONF_DIR|\w+_COMMAND)$/
+  /^KAFKA_(OPTS|SSL_\w+_(FILENAME|CREDENTIALS)|TLS_\w+|CERTIFICATE_PASSWORD(_FILE)?|(CLIENT|INTER_BROKER|CONTROLLER|BROKER)_(USERS?|PASSWORDS?)(_FILE)?|(KRAFT_)?CLUSTER_ID|INITIAL_CONTROLLERS|MOUNTED_CONF_DIR|\w+_COMMAND)$/
 /** For the JVM, its logging, the formatting of Kafka's storage, or the client tools inside the image. */
 const HARMLESS_VARIABLE =
-  /^KAFKA_(VERSION|HOME|\w+_OPTS|JMX_\w+|(TOOLS_)?LOG4J_\w+|(KRAFT_)?CLUSTER_ID|ENABLE_KRAFT|LISTENER_NAME_\w+_(FILENAME|CREDENTIALS)|SKIP_KRAFT_STORAGE_INIT|CLIENT_(LISTENER(_NAME)?|SASL_MECHANISM))$/
+  /^KAFKA_(VERSION|HOME|\w+_OPTS|JMX_\w+|(TOOLS_)?LOG4J_\w+|ENABLE_KRAFT|LISTENER_NAME_\w+_(FILENAME|CREDENTIALS)|SKIP_KRAFT_STORAGE_INIT|CLIENT_(LISTENER(_NAME)?|SASL_MECHANISM))$/
 /** Only clients have these. */
 const CLIENT_KEY =
   /^(bootstrap\.servers?|brokers?(\.list)?|url|topics?|(group|client)\.id|security\.protocol|sasl\.mechanisms?|(sasl\.)?(username|user|password)|ssl\.(ca|certificate|key)\.location)$/
@@ -124,6 +125,17 @@ function* jvmProperties(variables: ImageVariables, { problems }: Settling): Gene
   }
 }
 
+/** The image's own variable wins: `CLUSTER_ID` for Apache and Confluent, the other two for Bitnami. */
+function applyClusterId(variables: ImageVariables, { draft, origins }: Settling): void {
+  const { env } = variables.input
+  const ofBitnami = ["KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"]
+  const names = isBitnami(env) ? [...ofBitnami, "CLUSTER_ID"] : ["CLUSTER_ID", ...ofBitnami]
+  const name = names.find((one) => given(env, one) !== undefined)
+  if (name === undefined) return
+  settingByName.get("cluster-id")!.read(variables.take(name)!, `The variable ${name}`, draft)
+  origins.set("cluster-id", name)
+}
+
 /** The `server.properties` that one of the images would find mounted. */
 export const mountedProperties = (input: SourceInput): string | undefined =>
   ["/mnt/shared/config/server.properties", ...bitnamiPaths(new ImageVariables(input), "server.properties")].find(
@@ -145,7 +157,10 @@ export function withKafkaEnv(
     attempt(settling, () => properties.unshift(...bitnamiProperties(variables, byName(properties))))
   }
   variables.take("KAFKA_MOUNTED_CONF_DIR")
-  const others = ["CLUSTER_ID", "BROKER_ID_COMMAND"].filter((name) => given(input.env, name) !== undefined)
+  attempt(settling, () => applyClusterId(variables, settling))
+  const others = ["CLUSTER_ID", "BROKER_ID_COMMAND"].filter(
+    (name) => given(input.env, name) !== undefined && name !== settling.origins.get("cluster-id")
+  )
   const unused = [...others, ...variables.unused]
   const commands = unused.filter((name) => name.endsWith("_COMMAND"))
   for (const name of commands) {

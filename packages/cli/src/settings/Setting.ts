@@ -222,6 +222,17 @@ export const SETTINGS: ReadonlyArray<Setting> = [
     }
   },
   {
+    name: "cluster-id",
+    value: "ID",
+    doc: "Id of the cluster, the same on all nodes; without it a new cluster generates one",
+    show: ({ clusterId }) => clusterId ?? "",
+    read: (text, where, draft) => {
+      // Kafka takes any text too, not only a UUID.
+      if (!/^\P{C}{1,255}$/u.test(text.trim())) throw usage(`${where} must have 1 to 255 printable characters.`)
+      draft.clusterId = text.trim()
+    }
+  },
+  {
     name: "peer",
     value: "N@HOST:PORT",
     doc: "A node of the cluster and where it listens for the others; once for each, this one included",

@@ -116,9 +116,20 @@ describe("with --kafka-env", () => {
     expect([values.nodeId, values.broker.get("num.partitions"), warnings.length]).toEqual([3, "5", 2])
   })
 
+  it.each([
+    [{ CLUSTER_ID: "a" }, []],
+    [{ KAFKA_KRAFT_CLUSTER_ID: "a" }, []],
+    [{ CLUSTER_ID: "a", KAFKA_CLUSTER_ID: "b" }, ["KAFKA_CLUSTER_ID"]],
+    [{ CLUSTER_ID: "b", KAFKA_CLUSTER_ID: "a", KAFKA_CFG_NODE_ID: "1" }, ["CLUSTER_ID"]]
+  ])("takes the cluster id from %j", (env, unused) => {
+    const { values, warnings } = settledWith(env)
+    expect(values.clusterId).toBe("a")
+    expect(warnings).toEqual(unused.map((name) => `These variables have no effect here: ${name}.`))
+  })
+
   it("names harmless variables once", () => {
-    expect(settledWith({ CLUSTER_ID: "abc", KAFKA_HEAP_OPTS: "-Xmx1g", KAFKA_JMX_PORT: "9999" }).warnings).toEqual([
-      "These variables have no effect here: CLUSTER_ID, KAFKA_HEAP_OPTS, KAFKA_JMX_PORT."
+    expect(settledWith({ KAFKA_HEAP_OPTS: "-Xmx1g", KAFKA_JMX_PORT: "9999" }).warnings).toEqual([
+      "These variables have no effect here: KAFKA_HEAP_OPTS, KAFKA_JMX_PORT."
     ])
   })
 

@@ -190,7 +190,7 @@ export const misfit = (
     return `Two nodes call themselves node ${self.node} (directories ${self.directoryId} and ${peer.directoryId}): give each one a --node-id of its own.`
   }
   if (peer.clusterId !== null && self.clusterId !== null && peer.clusterId !== self.clusterId) {
-    return `Node ${peer.node} belongs to cluster ${peer.clusterId} and node ${self.node} to cluster ${self.clusterId}: correct the --peer addresses, or give the node that is to join an empty data directory.`
+    return `Node ${peer.node} belongs to cluster ${peer.clusterId} and node ${self.node} to cluster ${self.clusterId}: correct the --peer addresses, or give the node that is to join an empty data directory. A --cluster-id (CLUSTER_ID) must be the same on all nodes.`
   }
   return undefined
 }

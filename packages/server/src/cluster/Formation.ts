@@ -15,6 +15,7 @@ import { Context, Data, Deferred, Effect, Exit, Layer, Queue, Random } from "eff
 import type { Disk, DiskError } from "../io/Disk.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { type PeerIdentity, Peers } from "../peer/Peers.ts"
+import { clusterIdConflict, NodeFileRefused } from "../storage/directory/NodeFile.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 import { Wal } from "../storage/wal/Wal.ts"
 import {
@@ -30,15 +31,18 @@ export class SelfIdentity extends Context.Service<
   SelfIdentity,
   { current: PeerIdentity; readonly incarnation: number }
 >()("chronik/SelfIdentity") {
-  /** `voters`: node ids of the configuration. */
-  static readonly layer = (voters: ReadonlyArray<number>): Layer.Layer<SelfIdentity, never, NodeIdentity> =>
+  /** `voters`: node ids of the configuration. With a configured `clusterId`, the handshake rejects nodes that have another one. */
+  static readonly layer = (
+    voters: ReadonlyArray<number>,
+    clusterId?: string
+  ): Layer.Layer<SelfIdentity, never, NodeIdentity> =>
     Layer.effect(
       SelfIdentity,
       Effect.gen(function* () {
         const { nodeId: node, directoryId, incarnation: starts } = yield* NodeIdentity
         const incarnation = incarnationOf(starts, new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1)))
         const founders = voters.includes(node) ? voters : undefined
-        const current = { node, directoryId, incarnation, clusterId: null, holdsMetadata: false, founders }
+        const current = { node, directoryId, incarnation, clusterId: clusterId ?? null, holdsMetadata: false, founders }
         return { incarnation, current }
       })
     )
@@ -59,7 +63,7 @@ export class Formation extends Context.Service<
     readonly voters: ReadonlyArray<number>
   }): Layer.Layer<
     Formation,
-    ClusterFileRefused | NodeRefused | NodeRemoved | NodeMissed | DiskError,
+    ClusterFileRefused | NodeRefused | NodeRemoved | NodeMissed | NodeFileRefused | DiskError,
     NodeIdentity | SelfIdentity | PeerSwitch | Peers | Wal | Disk
   > => Layer.effect(Formation, make(options))
 }
@@ -95,18 +99,21 @@ const make = Effect.fnUntraced(function* (options: {
   const links = yield* Peers
   const self: Member = { node: identity.nodeId, directoryId: identity.directoryId }
   const file = yield* readClusterFile(options.directory, identity.nodeId)
+  const configured = own.current.clusterId ?? undefined
   const belong = (clusterId: string, voters: ReadonlyArray<Member>) => {
+    const reason = clusterIdConflict(clusterId, configured)
+    if (reason !== undefined) return Effect.fail(new NodeFileRefused({ path: options.directory, reason }))
     own.current = { ...own.current, clusterId, holdsMetadata: true, founders: undefined }
     links.belong(clusterId)
-    return Formation.of({ self, clusterId, bootstrap: { voters, learners: [] } })
+    return Effect.succeed(Formation.of({ self, clusterId, bootstrap: { voters, learners: [] } }))
   }
-  if (file !== undefined) return belong(file.clusterId, file.voters)
+  if (file !== undefined) return yield* belong(file.clusterId, file.voters)
   // It has run on its own until now, and is the first of a cluster that others may join.
-  if (!identity.fresh && (yield* holdsMetadata)) return belong(identity.clusterId, [self])
+  if (!identity.fresh && (yield* holdsMetadata)) return yield* belong(identity.clusterId, [self])
   if (options.voters.every((node) => node === self.node)) yield* refuseIfMissed(self.node)
-  const found = yield* search(self, options.voters)
+  const found = yield* search(self, options.voters, configured)
   yield* writeClusterFile(options.directory, found)
-  return belong(found.clusterId, found.voters)
+  return yield* belong(found.clusterId, found.voters)
 })
 
 const holdsMetadata = Effect.map(Wal, (wal) => {
@@ -131,7 +138,7 @@ const refuseIfMissed = Effect.fnUntraced(function* (node: number) {
 })
 
 /** Asks until there is an answer: a majority of the voters is not enough (rule 18). */
-const search = Effect.fnUntraced(function* (self: Member, configuredVoters: ReadonlyArray<number>) {
+const search = Effect.fnUntraced(function* (self: Member, configuredVoters: ReadonlyArray<number>, ownId?: string) {
   const peers = yield* PeerSwitch
   const links = yield* Peers
   const news = yield* Queue.sliding<void>(1)
@@ -144,7 +151,9 @@ const search = Effect.fnUntraced(function* (self: Member, configuredVoters: Read
     const decision = decideBootstrap({ self, empty: true, configuredVoters, answers, explicit: false })
     if (decision._tag === "Bootstrap") {
       const { voters } = decision.configuration
-      return { clusterId: clusterIdOf(voters), voters }
+      // An id that is configured on one founder holds for all of them.
+      const ofOther = heard.find((peer) => configuredVoters.includes(peer.node) && peer.clusterId !== null)?.clusterId
+      return { clusterId: ownId ?? ofOther ?? clusterIdOf(voters), voters }
     }
     if (decision._tag === "Join") {
       const clusterId = peers.identities.get(decision.node)?.clusterId

@@ -80,6 +80,8 @@ export interface DevCluster {
 /** What a node has been told, whoever told it. */
 interface NodeSettings {
   readonly nodeId: number
+  /** The only cluster that this node forms or joins. Absent: a new cluster generates its id. */
+  readonly clusterId?: string | undefined
   /** Ignored when `durability` is `ephemeral`. */
   readonly dataDir: string
   /** The address to bind: an IP literal or a name. */

@@ -22,7 +22,7 @@ export interface PeerIdentity {
   readonly node: number
   /** Of the disk behind the node. */
   readonly directoryId: string
-  /** Null: not in a cluster yet; it fits any. */
+  /** Null: not in a cluster yet, and without a configured id; it fits any. */
   readonly clusterId: string | null
   /** Its metadata log is not empty: a cluster that begins must not begin around it. */
   readonly holdsMetadata: boolean

@@ -127,11 +127,13 @@ const conflict = (held: NodeFile, identity: NodeIdentity): string | undefined =>
   if (held.nodeId !== identity.nodeId) {
     return `the directory belongs to node ${held.nodeId}, and this is node ${identity.nodeId}. Give each node its own directory.`
   }
-  if (identity.clusterId !== undefined && identity.clusterId !== held.clusterId) {
-    return `the directory belongs to cluster ${held.clusterId}, and this node is set to cluster ${identity.clusterId}.`
-  }
-  return undefined
+  return clusterIdConflict(held.clusterId, identity.clusterId)
 }
+
+export const clusterIdConflict = (held: string, configured: string | undefined): string | undefined =>
+  configured === undefined || configured === held
+    ? undefined
+    : `the directory belongs to cluster ${held}, and this node is set to cluster ${configured}. Set --cluster-id (CLUSTER_ID) to ${held}, or give the node an empty data directory.`
 
 const tryDisk = <A>(run: () => A): Effect.Effect<A, DiskError> =>
   Effect.suspend(() => {

@@ -20,6 +20,8 @@ export interface NodeIdentityOptions {
   /** False for a node in memory: nobody can share its directory. */
   readonly lock: boolean
   readonly hasPeers?: boolean
+  /** The configured id. With peers `cluster/Formation` checks it, because the cluster's id is then in another file. */
+  readonly clusterId?: string | undefined
 }
 
 export class NodeIdentity extends Context.Service<
@@ -39,11 +41,16 @@ export class NodeIdentity extends Context.Service<
 
 const NOBODY_ELSE = { lost: () => undefined }
 
-const make = Effect.fnUntraced(function* ({ directory, nodeId, lock, hasPeers = false }: NodeIdentityOptions) {
+const make = Effect.fnUntraced(function* (options: NodeIdentityOptions) {
+  const { directory, nodeId, lock, hasPeers = false } = options
   const disk = yield* Disk
   const fresh = yield* prepare(disk, directory)
   const claim = lock ? yield* lockDirectory(directory) : NOBODY_ELSE
-  const file = yield* openNodeFile(directory, { nodeId, hasPeers })
+  const file = yield* openNodeFile(directory, {
+    nodeId,
+    hasPeers,
+    clusterId: hasPeers && !fresh ? undefined : options.clusterId
+  })
   return { ...file, fresh, lockLost: claim.lost }
 })
 
