@@ -270,9 +270,56 @@ it("gives the peer port the stores of the controller listener, else of the inter
   const controller = { "listener.name.controller.ssl.keystore.location": path("b-narrow.pem") }
   expect(await ofPeers({})).toEqual([serialOf("a-broker.pem"), true])
   expect(await ofPeers(inside)).toEqual([serialOf("b-broker.pem"), false])
-  expect(await ofPeers({ ...inside, ...controller })).toEqual([serialOf("b-narrow.pem"), true])
+  expect(await ofPeers({ ...inside, ...controller })).toEqual([serialOf("b-narrow.pem"), false])
   const checksNames = { "listener.name.controller.ssl.endpoint.identification.algorithm": "https" }
   expect(await ofPeers(checksNames)).toEqual([serialOf("a-broker.pem"), false])
+})
+
+describe("the peer port, if the controller listener and the inter-broker listener differ", () => {
+  const [CONTROLLER, INSIDE] = ["listener.name.controller.ssl", "listener.name.inside.ssl"]
+  const open = async (more: Record<string, string>) => {
+    const broker = Object.entries({
+      listeners: "INSIDE://:2,CONTROLLER://:3",
+      "listener.security.protocol.map": "INSIDE:SSL,CONTROLLER:SSL",
+      "controller.listener.names": "CONTROLLER",
+      "inter.broker.listener.name": "INSIDE",
+      "ssl.keystore.location": path("a-broker.pem"),
+      "ssl.truststore.location": write("both.pem", `${read("a-ca.pem")}\n${read("b-ca.pem")}`),
+      ...more
+    })
+    const config = Result.getOrThrow(makeNodeConfig({ broker: new Map(broker) }))
+    const { server } = await Effect.runPromise(makeCertificates(config, "required"))
+    return { ...server.settings(), checks: [...config.liveStores.checks] }
+  }
+  const ownKey = { [`${CONTROLLER}.keystore.location`]: path("b-broker.pem") }
+
+  it("has the stricter settings", async () => {
+    const trusting = await open({ ...ownKey, [`${INSIDE}.truststore.location`]: path("a-ca.pem") })
+    expect(trusting.ca!.trim()).toBe(read("a-ca.pem").trim())
+    expect((await open({ ...ownKey, [`${INSIDE}.enabled.protocols`]: "TLSv1.3" })).minVersion).toBe("TLSv1.3")
+    const suite = "TLS_AES_256_GCM_SHA384"
+    expect((await open({ ...ownKey, [`${INSIDE}.cipher.suites`]: suite })).ciphers).toBe(suite)
+  })
+
+  it("fails the start if neither is the stricter one", async () => {
+    const trust = { [`${CONTROLLER}.truststore.location`]: path("a-ca.pem") }
+    await expect(open({ ...trust, [`${INSIDE}.truststore.location`]: path("b-ca.pem") })).rejects.toThrow(
+      `${CONTROLLER}.truststore.location and ${INSIDE}.truststore.location`
+    )
+    await expect(open({ ...trust, [`${INSIDE}.enabled.protocols`]: "TLSv1.3" })).rejects.toThrow(
+      `${INSIDE}.enabled.protocols`
+    )
+  })
+
+  it("rejects a change at run time that it would not follow", async () => {
+    const { checks } = await open(ownKey)
+    const problems = (...listeners: ReadonlyArray<string>) =>
+      checks.flatMap(
+        (check) => check(new Map(listeners.map((one) => [`${one}.truststore.location`, path("a-ca.pem")]))) ?? []
+      )
+    expect(problems(INSIDE)).toEqual([expect.stringContaining(`${CONTROLLER}.truststore.location`)])
+    expect([problems(CONTROLLER), problems(CONTROLLER, INSIDE)]).toEqual([[], []])
+  })
 })
 
 it("renews a key store by AlterConfigs, rejects a bad one, and keeps the new one after a restart", async () => {

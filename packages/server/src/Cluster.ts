@@ -8,6 +8,7 @@ import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.t
 import { isMember, maySend } from "@chronik-effect/core/node/Membership.ts"
 import { asksFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { Deferred, Effect, Exit, Layer } from "effect"
+import { checkStoredAcls } from "./access/OpenPeerPort.ts"
 import { supervise } from "./actor/Supervisor.ts"
 import { serveTraces } from "./admin/traces/TraceTunnel.ts"
 import { NodeRefused, NodeRemoved, writeClusterFile } from "./cluster/ClusterFile.ts"
@@ -200,6 +201,7 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
         )
       ])
       if (unwanted !== undefined) return yield* unwanted
+      yield* checkStoredAcls(config)
       life.leave = node.leave
       yield* warnOfSharedAddresses(config)
       yield* beginSettling

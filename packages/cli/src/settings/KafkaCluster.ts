@@ -5,7 +5,12 @@
  */
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { parseJaas, parseJaasFile } from "@chronik-effect/core/config/Jaas.ts"
-import { clientAuthOf, type ListenerKey, parseListenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
+import {
+  clientAuthOf,
+  type ListenerKey,
+  listenerKey,
+  parseListenerKey
+} from "@chronik-effect/core/config/ListenerConfig.ts"
 import { JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
 import { usesSasl, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
@@ -28,6 +33,8 @@ import { attempt, type Settling } from "./Settling.ts"
 const VOTERS = "controller.quorum.voters"
 const BOOTSTRAP = "controller.quorum.bootstrap.servers"
 const HOST_CHECK = "ssl.endpoint.identification.algorithm"
+const INTER_BROKER = "inter.broker.listener.name"
+const MAPPING_RULES = "ssl.principal.mapping.rules"
 const JAAS_KEY = "sasl.jaas.config"
 const PEER_PROTOCOL = "security.inter.broker.protocol"
 const LIST_VOTERS = `list every node in ${VOTERS}, as in 1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093`
@@ -112,7 +119,7 @@ function nodePassword({ name }: KafkaListener, properties: Properties, { surroun
 
 /** Without the listener that these keys name, the peer port would lack its protection. */
 function checkInterBroker(properties: Properties): void {
-  const named = properties.get("inter.broker.listener.name")
+  const named = properties.get(INTER_BROKER)
   const protocol = properties.get(PEER_PROTOCOL)
   const wanted = named ?? (protocol?.value.includes("SASL") ? protocol : undefined)
   if (wanted === undefined || interBrokerListener(properties) !== undefined) return
@@ -121,24 +128,36 @@ function checkInterBroker(properties: Properties): void {
   )
 }
 
+/** Without a secret the peer port accepts every trusted certificate as a node. Kafka's controller listener may accept fewer. */
+function checkCertificatesSuffice(controller: KafkaListener, properties: Properties): void {
+  if (clientAuthOf({ text: (name) => properties.get(name)?.value.trim() }, controller) !== "required") return
+  const reject = (key: string, bypassed: string) =>
+    usage(
+      `${key} is set, but the peer port accepts every trusted certificate as a node, so a client with one would bypass ${bypassed}. Give all nodes the same --cluster-secret-file (CHRONIK_CLUSTER_SECRET_FILE).`
+    )
+  if (properties.has("authorizer.class.name")) throw reject("authorizer.class.name", "the ACLs")
+  const rules = properties.get(listenerKey(controller.name, MAPPING_RULES)) ?? properties.get(MAPPING_RULES)
+  if (rules !== undefined && !/(^|,)\s*DEFAULT\s*(,|$)/.test(rules.value)) throw reject(rules.name, "the rules")
+}
+
 /** The peer port carries what Kafka's controller listener and its inter-broker listener carry. */
 function protectPeerPort(controller: KafkaListener, properties: Properties, settling: Settling): void {
   const { draft, origins } = settling
   checkInterBroker(properties)
   const interBroker = interBrokerListener(properties) ?? controller
   if (usesTls(controller.protocol) || usesTls(interBroker.protocol)) {
+    // The protocol may be what names the inter-broker listener.
+    if (interBroker !== controller && !draft.broker.has(INTER_BROKER)) {
+      draft.broker.set(INTER_BROKER, interBroker.name)
+      origins.set(INTER_BROKER, properties.get("listeners")!.origin)
+    }
     draft.broker.set(PEER_PROTOCOL, "SSL")
     origins.set(PEER_PROTOCOL, properties.get("listeners")!.origin)
   }
   if (draft.clusterSecretFile !== undefined) return
   const withLogin = [controller, interBroker].find(({ protocol }) => usesSasl(protocol))
   if (withLogin === undefined) {
-    const clientAuth = clientAuthOf({ text: (name) => properties.get(name)?.value.trim() }, controller)
-    if (clientAuth === "required" && properties.has("authorizer.class.name")) {
-      throw usage(
-        `authorizer.class.name is set, but the peer port accepts every trusted certificate as a node, so a client with one would bypass the ACLs. Give all nodes the same --cluster-secret-file (CHRONIK_CLUSTER_SECRET_FILE).`
-      )
-    }
+    checkCertificatesSuffice(controller, properties)
     draft.peersWithoutSecret = true
     return
   }

@@ -95,6 +95,24 @@ it("needs a secret beside an authorizer if Kafka would identify nodes by their c
   expect(settled(required, { "cluster-secret-file": "/secret" }).values.clusterSecret).toBeDefined()
 })
 
+it("needs a secret if mapping rules would reject some trusted certificates on the controller listener", () => {
+  const lines = [protocols("PLAINTEXT", "SSL"), "ssl.client.auth=required"]
+  const rules = "ssl.principal.mapping.rules=RULE:^CN=(kafka-.*)$/$1/"
+  expect(() => settled([...lines, rules])).toThrow("ssl.principal.mapping.rules")
+  expect(settled([...lines, `${rules},DEFAULT`]).values.peersWithoutSecret).toBe(true)
+})
+
+it("remembers the inter-broker listener that security.inter.broker.protocol names", () => {
+  const lines = [
+    ...NODE.filter((line) => !line.startsWith("inter.broker")),
+    "listeners=SSL://:1,SASL_SSL://:2,CONTROLLER://:3",
+    "security.inter.broker.protocol=SASL_SSL"
+  ]
+  const flags = { config: "a.properties", "cluster-secret-file": "/secret" }
+  const { broker } = settledWith({}, { ...FILES, "a.properties": lines.join("\n") }, flags).values
+  expect(broker.get("inter.broker.listener.name")).toBe("SASL_SSL")
+})
+
 it("prefers --cluster-secret-file and --peer", () => {
   const { clusterSecret } = settled([protocols("PLAINTEXT", "SASL_PLAINTEXT")], {
     "cluster-secret-file": "/secret"

@@ -75,7 +75,7 @@ export const listenersOf = (
   })
 }
 
-const protocolMap = (broker: ReadonlyMap<string, string>): ReadonlyMap<string, string> => {
+export const protocolMap = (broker: ReadonlyMap<string, string>): ReadonlyMap<string, string> => {
   const protocols = new Map<string, string>()
   for (const pair of (broker.get("listener.security.protocol.map") ?? "").split(",")) {
     const [name = "", protocol = ""] = pair.split(":").map((word) => word.trim().toUpperCase())

@@ -12,7 +12,9 @@ import {
 } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
 import { Effect, HashMap } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
+import { unenforceable } from "../access/OpenPeerPort.ts"
 import { proposeSecurity } from "../access/SecurityChanges.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { aclOfFields, aclProblem, NO_AUTHORIZER, refuseUnknown } from "./AclFields.ts"
 import type { Handler } from "./Handler.ts"
@@ -22,6 +24,7 @@ const ACLS_MAX = 100_000
 
 export const make = Effect.gen(function* () {
   const { authorizer } = yield* AccessControl
+  const config = yield* NodeConfig
   const store = yield* MetadataStore
   const handler: Handler<CreateAclsRequest, CreateAclsResponse> = {
     api: CreateAclsApi,
@@ -34,7 +37,7 @@ export const make = Effect.gen(function* () {
       const acls = creations.map(({ resourcePatternType, ...fields }) =>
         aclOfFields({ ...fields, patternType: resourcePatternType })
       )
-      const problems = acls.map(aclProblem)
+      const problems = acls.map((acl) => aclProblem(acl) ?? unenforceable(config, acl))
       const wanted = acls.filter((_, i) => problems[i] === undefined)
       const refusedWith = (errorCode: ErrorCode, errorMessage: string | null) =>
         problems.map((problem) =>

@@ -4,7 +4,7 @@ import { clientAuthOf, type Listener, listenerKey, listenerView } from "@chronik
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { type SubjectMapping, subjectMapping } from "@chronik-effect/core/security/SubjectMapping.ts"
 import { Effect, Result } from "effect"
-import { usesTls } from "../config/Listeners.ts"
+import { protocolMap, usesTls } from "../config/Listeners.ts"
 import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import type { ClientTls } from "../io/NetClient.ts"
@@ -32,7 +32,17 @@ const hasKeyStore = ({ broker }: NodeConfigShape, listener = ""): boolean =>
 
 export const hasCertificate = (config: NodeConfigShape): boolean => hasKeyStore(config, firstWithTls(config))
 
-/** The listener whose stores nodes use with each other: Kafka's controller listener, else its inter-broker listener. */
+/** Kafka's controller listener and its inter-broker listener, as far as they use TLS. */
+const tlsListenersOfPeers = ({ broker, listeners }: NodeConfigShape): ReadonlyArray<string> => {
+  const [controller] = listElements(broker.text("controller.listener.names")?.toUpperCase() ?? "")
+  const interBroker = broker.text("inter.broker.listener.name") ?? broker.text("security.inter.broker.protocol")
+  const served = listeners.find(({ name, protocol }) => name === interBroker?.toUpperCase() && usesTls(protocol))
+  const hasTls =
+    controller !== undefined && (protocolMap(broker.staticValues).get(controller) ?? controller).endsWith("SSL")
+  return [...(hasTls ? [controller] : []), ...(served === undefined ? [] : [served.name])]
+}
+
+/** The listener whose stores nodes prefer to use with each other: Kafka's controller listener, else its inter-broker listener. */
 const listenerOfPeers = (config: NodeConfigShape): string | undefined => {
   const { broker } = config
   const named = ["controller.listener.names", "inter.broker.listener.name", "security.inter.broker.protocol"]
@@ -51,7 +61,27 @@ export const makeCertificates = (
   config: NodeConfigShape,
   clients: ClientCertificates = "none"
 ): Effect.Effect<Certificates, CertificateRefused> =>
-  certificatesOf(config, (clients === "required" ? listenerOfPeers(config) : firstWithTls(config)) ?? "", clients)
+  clients === "required" ? peerCertificates(config) : certificatesOf(config, firstWithTls(config) ?? "", clients)
+
+const peerCertificates = Effect.fnUntraced(function* (config: NodeConfigShape) {
+  const preferred = listenerOfPeers(config) ?? ""
+  const listeners = tlsListenersOfPeers(config)
+  if (listeners.length < 2) {
+    return yield* certificatesOf(config, listeners[0] ?? preferred, "required")
+  }
+  const { strictestListener } = yield* Effect.promise(() => import("./PeerListener.ts"))
+  const { liveStores } = config
+  const candidates = listeners[1] === preferred.toUpperCase() ? listeners.toReversed() : listeners
+  const chosen = yield* Effect.try({
+    try: () => strictestListener(config, liveStores.values, listeners, candidates),
+    catch: refusalOf
+  })
+  liveStores.checks.add((values) => {
+    const tried = Result.try(() => strictestListener(config, values, listeners, [chosen]))
+    return Result.isFailure(tried) ? refusalOf(tried.failure).message : undefined
+  })
+  return yield* certificatesOf(config, chosen, "required", listeners)
+})
 
 export const makeListenerCertificates = (
   config: NodeConfigShape,
@@ -59,10 +89,12 @@ export const makeListenerCertificates = (
 ): Effect.Effect<Certificates, CertificateRefused> =>
   certificatesOf(config, listener.name, clientAuthOf(config.broker, listener))
 
+/** Host names are checked if one of `checkedAs` asks for it. */
 const certificatesOf = Effect.fnUntraced(function* (
   config: NodeConfigShape,
   listener: string,
-  clients: ClientCertificates
+  clients: ClientCertificates,
+  checkedAs: ReadonlyArray<string> = [listener]
 ) {
   const { checkChange, checkValidity, storeReader } = yield* Effect.promise(() => import("./Stores.ts"))
   const run = Effect.runForkWith(yield* Effect.context<never>())
@@ -92,7 +124,9 @@ const certificatesOf = Effect.fnUntraced(function* (
     return Result.isFailure(tried) ? refusalOf(tried.failure).message : undefined
   })
   // By default the authority and the cluster secret identify a node, because certificates rarely name the addresses of peers.
-  const anyName = !view.text("ssl.endpoint.identification.algorithm")
+  const anyName = !checkedAs.some((name) =>
+    listenerView(config.broker, name).text("ssl.endpoint.identification.algorithm")
+  )
   const asClient = (): ClientTls => {
     const { ca, ...shown } = server.settings()
     return { ...shown, ...(ca === undefined ? {} : { authorities: ca }), anyName }

@@ -1,0 +1,31 @@
+/**
+ * ACLs in a cluster without a secret, which Kafka's voters form over a controller listener without authentication.
+ *
+ * With `allow.everyone.if.no.acl.found=true`, that listener in Kafka lets anyone act as a node until the cluster resource has an ACL. The
+ * peer port does not check ACLs, so from then on it would be more open than Kafka's. Such an ACL therefore needs a cluster secret.
+ */
+import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
+import { type Acl, ResourceType } from "@chronik-effect/core/security/Acl.ts"
+import { Effect, HashMap } from "effect"
+import { InvalidNodeConfig, type NodeConfigShape } from "../config/NodeConfig.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+
+const NEEDS_SECRET =
+  'With allow.everyone.if.no.acl.found=true and no cluster secret, any process could bypass an ACL on the cluster resource through the peer port. Restart each node with the same --cluster-secret-file and "--previous-cluster-secret-file none", then again without the second flag.'
+
+/** Why this node cannot enforce the ACL; undefined if it can. */
+export const unenforceable = ({ peersWithoutSecret, broker }: NodeConfigShape, acl: Acl): string | undefined =>
+  peersWithoutSecret === true &&
+  acl.resourceType === ResourceType.CLUSTER &&
+  broker.text("authorizer.class.name") &&
+  !superUsersOf(broker.text("super.users") ?? "").includes("User:ANONYMOUS")
+    ? NEEDS_SECRET
+    : undefined
+
+/** Fails the start if the cluster has such an ACL. The node's metadata must be current. */
+export const checkStoredAcls = (config: NodeConfigShape): Effect.Effect<void, InvalidNodeConfig, MetadataStore> =>
+  Effect.flatMap(MetadataStore, ({ image }) =>
+    HashMap.some(image().acls, (acl) => unenforceable(config, acl) !== undefined)
+      ? Effect.fail(new InvalidNodeConfig({ problems: [NEEDS_SECRET] }))
+      : Effect.void
+  )
