@@ -9,7 +9,12 @@ const RESOURCES: ReadonlyArray<Flag> = [
   { name: "group", value: NAME, doc: "A consumer group", repeated: true },
   { name: "transactional-id", value: NAME, doc: "A transactional id", repeated: true },
   { name: "token", value: NAME, doc: "A delegation token", repeated: true },
-  { name: "user", value: NAME, doc: "A user for whom others make tokens: User:alice", repeated: true },
+  {
+    name: "user",
+    value: NAME,
+    doc: "With User: in front, a user for whom others make tokens: User:alice",
+    repeated: true
+  },
   { name: "cluster", doc: "The cluster itself" }
 ]
 const HOST: Flag = { name: "host", value: "ADDRESS", doc: "From this address only" }

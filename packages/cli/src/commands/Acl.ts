@@ -54,13 +54,26 @@ const patternOf = (resourceType: ResourceType, text: string): Resource => {
   }
 }
 
+/** `--user` also names the login. A user as a resource is a principal or a pattern: `User:alice`, `*`. */
+const isResource = (flag: string, text: string): boolean => flag !== "user" || /:|\*$/.test(text)
+
+function withLogin(parsed: Parsed): Parsed {
+  const logins = (parsed.flags.get("user") ?? []).filter((text) => !isResource("user", text))
+  if (logins.length > 1) {
+    throw usage(`--user names two logins: leave one out. For a user as a resource, write --user User:${logins[1]}.`)
+  }
+  return { ...parsed, flags: new Map(parsed.flags).set("user", logins) }
+}
+
 /** The resources that the flags name. */
 function resourcesOf(parsed: Parsed): ReadonlyArray<Resource> {
   const named = FLAGS.flatMap(([flag, type]) =>
-    (parsed.flags.get(flag) ?? []).map((text) => {
-      if (text === "") throw usage(`--${flag} is empty: give a name, a beginning such as orders-*, or * for all.`)
-      return patternOf(type, text)
-    })
+    (parsed.flags.get(flag) ?? [])
+      .filter((text) => isResource(flag, text))
+      .map((text) => {
+        if (text === "") throw usage(`--${flag} is empty: give a name, a beginning such as orders-*, or * for all.`)
+        return patternOf(type, text)
+      })
   )
   return switched(parsed, "cluster") ? [...named, patternOf(ResourceType.CLUSTER, CLUSTER_NAME)] : named
 }
@@ -114,7 +127,7 @@ function aclsOf(parsed: Parsed): ReadonlyArray<Acl> {
 
 export async function add(parsed: Parsed): Promise<number> {
   const acls = aclsOf(parsed)
-  await withClient(parsed, (client) => AclAdmin.createAcls(client, acls))
+  await withClient(withLogin(parsed), (client) => AclAdmin.createAcls(client, acls))
   show(parsed, acls, "")
   return 0
 }
@@ -133,7 +146,7 @@ function filtersOf(parsed: Parsed): ReadonlyArray<AclFilter> {
 }
 
 export async function list(parsed: Parsed): Promise<number> {
-  const found = await withClient(parsed, (client) =>
+  const found = await withClient(withLogin(parsed), (client) =>
     Effect.forEach(filtersOf(parsed), (filter) => AclAdmin.listAcls(client, filter))
   )
   show(parsed, found.flat(), "There are no ACLs for that.")
@@ -141,7 +154,7 @@ export async function list(parsed: Parsed): Promise<number> {
 }
 
 export async function remove(parsed: Parsed): Promise<number> {
-  const gone = await withClient(parsed, (client) => AclAdmin.deleteAcls(client, filtersOf(parsed)))
+  const gone = await withClient(withLogin(parsed), (client) => AclAdmin.deleteAcls(client, filtersOf(parsed)))
   show(parsed, gone, "There are no ACLs for that: nothing is removed.")
   return 0
 }
@@ -157,7 +170,7 @@ export async function test(parsed: Parsed): Promise<number> {
   }
   checkFits([operation], [resource])
   const asker = { principal: read.success, host: parsed.flags.get("host")?.[0] ?? "127.0.0.1" }
-  const { settings, acls } = await withClient(parsed, (client) =>
+  const { settings, acls } = await withClient(withLogin(parsed), (client) =>
     Effect.all({
       settings: AclAdmin.authorizerSettings(client),
       acls: AclAdmin.listAcls(client, { ...EVERY_ACL, resourceType: resource.resourceType })

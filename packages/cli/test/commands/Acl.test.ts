@@ -1,4 +1,7 @@
-import { afterAll, beforeAll, expect, test } from "vitest"
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest"
 import { type Broker, startBroker } from "../../src/testing.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
 
@@ -64,4 +67,25 @@ test("a broker without an authorizer says that it has none", async () => {
   await using open = await startBroker()
   const printed = await commandLine("acl", "list", "--bootstrap-server", open.bootstrap)
   expect([printed.code, printed.stderr]).toEqual([1, expect.stringContaining("everybody may do everything")])
+})
+
+test("--user with a plain name is the login, and with User: a resource", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "chronik-acl-"))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  writeFileSync(join(directory, "password"), "secret")
+  await using secured = await startBroker({
+    users: { root: "secret" },
+    config: { "authorizer.class.name": "standard", "super.users": "User:root" }
+  })
+  const login = ["-b", secured.bootstrap, "--user", "root", "--password-file", join(directory, "password")]
+  const asRoot = async (...words: ReadonlyArray<string>) =>
+    rowsOf((await commandLine("acl", ...words, ...login)).stdout)
+  await asRoot("add", "bob", "all", "--topic", "orders")
+  await asRoot("add", "bob", "create-tokens", "--user", "User:alice")
+  expect(
+    (await asRoot("list"))
+      .slice(1)
+      .map((row) => row.slice(2, 5).join(" "))
+      .sort()
+  ).toEqual(["all topic orders", "create-tokens user User:alice"])
 })
