@@ -118,3 +118,10 @@ it("describes a topic by its id, whatever name is beside it, and only to clients
   const escaped = "may not DESCRIBE on TOPIC sal\\u{a}audit: forged\\u{2028} (Metadata)"
   await vi.waitFor(() => expect(auditOf(node).at(-1)).toContain(escaped), IN_TIME)
 })
+
+it("audit.log.enable is a boolean in any case of letters", async () => {
+  await using node = await openNode({ "audit.log.enable": "TRUE" }, "info")
+  using peer = await Peer.connect(node.port)
+  await createTopic(peer, "orders")
+  await vi.waitFor(() => expect(auditOf(node)).toHaveLength(1), IN_TIME)
+})

@@ -9,6 +9,7 @@ import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
 import { Effect, Fiber, Layer, Logger } from "effect"
 import { afterAll, expect, it, vi } from "vitest"
 import { layerAmong, makeLife, startCluster } from "../../packages/server/src/Cluster.ts"
+import { LogLevels, make as makeLevels } from "../../packages/server/src/config/LogLevels.ts"
 import { NodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
 import { startStandalone } from "../../packages/server/src/Standalone.ts"
 import { freePort } from "../support/BrokerProcess.ts"
@@ -67,6 +68,7 @@ it("empty nodes with different ids reject each other", async () => {
     Layer.unwrap(Effect.map(NodeConfig, (config) => layerAmong(config, makeLife()))).pipe(
       Layer.provide(NodeConfig.layer({ ...valuesOf("apart", i + 1, id, ports), durability: "ephemeral" })),
       Layer.provide(Logger.layer([Logger.make(({ message }) => void logged.push(String(message)))])),
+      Layer.provide(Layer.succeed(LogLevels, makeLevels("info"))),
       Layer.launch,
       Effect.runFork
     )

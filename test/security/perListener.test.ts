@@ -367,6 +367,20 @@ it("renews a key store by AlterConfigs, rejects a bad one, and keeps the new one
   expect(await servedBy(portOf(broker, "SECURE"))).toBe(serialOf("b-broker.pem"))
 })
 
+it("never shows a password that is set at run time", async () => {
+  await using broker = await startWith(
+    { ADMINS: "PLAINTEXT", SECURE: "SSL" },
+    { "ssl.keystore.location": path("a-broker.pem") }
+  )
+  const config = async (verb: string, ...flags: ReadonlyArray<string>) =>
+    (await commandLine("config", verb, "broker", "1", "-b", `127.0.0.1:${broker.port}`, ...flags)).stdout
+  const KEY = "listener.name.secure.ssl.key.password"
+  for (const printed of [await config("alter", "--set", `${KEY}=hunter2`), await config("describe", "--json")]) {
+    expect(printed).toContain(KEY)
+    expect(printed).not.toContain("hunter2")
+  }
+})
+
 describe.skipIf(isMissing("openssl"))("stores", () => {
   const start = (config: Record<string, string>) =>
     startWith({ A: "SSL" }, { "ssl.client.auth": "required", ...config })

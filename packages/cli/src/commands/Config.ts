@@ -8,6 +8,7 @@ import type { Parsed } from "../args/Command.ts"
 import { didYouMean } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
 import { renderTable } from "../render/table.ts"
+import { isSecret } from "../settings/BrokerSettings.ts"
 import { plainAmount } from "../settings/Quantity.ts"
 import { print, switched } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
@@ -114,7 +115,7 @@ export async function alter(parsed: Parsed): Promise<number> {
   for (const change of changes) {
     print(
       change._tag === "Set"
-        ? `${change.name} = ${change.value} is set for ${nameOf(resource)}.`
+        ? `${change.name} = ${isSecret(change.name) ? "(hidden)" : change.value} is set for ${nameOf(resource)}.`
         : `${change.name} is no longer set for ${nameOf(resource)}.`
     )
   }

@@ -6,6 +6,7 @@
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
+import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { Context, Effect, HashMap, Layer } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -32,7 +33,7 @@ export const layer: Layer.Layer<never, never, MetadataStore> = Layer.effect(
     const store = yield* MetadataStore
     const broker = store.brokerConfig()
     const isAudited = broker.text("audit.log.enable") ?? String(hasAuthorizer(broker))
-    const audit = isAudited === "true" ? yield* makeAudit : undefined
+    const audit = booleanOf(isAudited) ? yield* makeAudit : undefined
     if (!hasAuthorizer(broker)) return { authorizer: undefined, audit }
     const authorizer = new Authorizer(
       {
