@@ -221,6 +221,11 @@ const layerDoorkeeping = (config: NodeConfigShape) =>
       )
     : Layer.empty
 
+const layerIdentity = (config: NodeConfigShape, lock: boolean) => {
+  const { nodeId, clusterId, peers } = config
+  return NodeIdentity.layer({ directory: directoryOf(config), nodeId, clusterId, lock, hasPeers: peers !== undefined })
+}
+
 /** Where the node's files lie. */
 export const directoryOf = (config: NodeConfigShape): string =>
   config.durability === "ephemeral" ? MEMORY_DIRECTORY : config.dataDir
@@ -351,17 +356,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
         lockLost
       })
     )
-  ).pipe(
-    Layer.provideMerge(
-      NodeIdentity.layer({
-        directory,
-        nodeId: config.nodeId,
-        clusterId: config.clusterId,
-        lock: ground.locks,
-        hasPeers: config.peers !== undefined
-      })
-    )
-  )
+  ).pipe(Layer.provideMerge(layerIdentity(config, ground.locks)))
   const Logs = Layer.mergeAll(
     Cleaning,
     Scrubbing,
