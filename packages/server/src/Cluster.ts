@@ -8,6 +8,7 @@ import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.t
 import { isMember, maySend } from "@chronik-effect/core/node/Membership.ts"
 import { asksFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { Deferred, Effect, Exit, Layer, Scope } from "effect"
+import { checkStoredAcls } from "./access/OpenPeerPort.ts"
 import { supervise } from "./actor/Supervisor.ts"
 import { serveTraces } from "./admin/traces/TraceTunnel.ts"
 import { NodeRefused, NodeRemoved, writeClusterFile } from "./cluster/ClusterFile.ts"
@@ -64,7 +65,12 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
   return Reaching.pipe(
     Layer.provideMerge(PeerSwitch.layer),
     Layer.provideMerge(dev === undefined ? Links : layerSevered(dev.isCut).pipe(Layer.provideMerge(Links))),
-    Layer.provideMerge(SelfIdentity.layer(peers.map(({ node }) => node)))
+    Layer.provideMerge(
+      SelfIdentity.layer(
+        peers.map(({ node }) => node),
+        config.clusterId
+      )
+    )
   )
 }
 
@@ -198,6 +204,7 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
         )
       ])
       if (unwanted !== undefined) return yield* unwanted
+      yield* checkStoredAcls(config)
       life.leave = node.leave
       yield* warnOfSharedAddresses(config)
       yield* beginSettling
