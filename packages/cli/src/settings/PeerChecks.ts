@@ -41,7 +41,7 @@ function withoutSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyAr
       )
     }
     return [
-      "The controller listener asks for no password: any process that can connect to it can act as a node. Keep that port private, or give all nodes the same --cluster-secret-file."
+      "The controller listener asks for no password: any process that can connect to it can act as a node (with TLS, one that has a trusted certificate). Keep that port private, or give all nodes the same --cluster-secret-file."
     ]
   }
   if (isExposed) {

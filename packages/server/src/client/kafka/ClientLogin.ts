@@ -41,7 +41,11 @@ export const logIn = Effect.fnUntraced(function* (
   const chosen = yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism })
   if (chosen.errorCode === ErrorCode.ILLEGAL_SASL_STATE) return
   if (chosen.errorCode !== ErrorCode.NONE) {
-    return yield* refused(connection, `it does not know ${mechanism}, but ${chosen.mechanisms.join(", ")}.`)
+    const offered = chosen.mechanisms.join(", ")
+    return yield* refused(
+      connection,
+      `it offers ${offered}, not ${mechanism}. Set sasl.mechanism in a --command-config file.`
+    )
   }
   const say = (token: string) =>
     Effect.flatMap(connection.request(SaslAuthenticateApi, { authBytes: encoded(token) }), (answer) =>
