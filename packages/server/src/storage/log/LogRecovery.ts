@@ -40,7 +40,12 @@ export const recoverStore = (
   } catch (error) {
     const failure = unreadable(directory, error)
     recovered.placedAreSettled()
-    found = { store: makeStore(noFiles(), identity, recovered, recovered.logStartOffset), failure }
+    const segments = noFiles()
+    const { filesEndMax, settledOffset } = recovered
+    segments.owesCut = filesEndMax >= settledOffset && filesEndMax < Number.MAX_SAFE_INTEGER
+    // The settler repeats the cut at the log end, which must therefore include all that the files hold below the cut.
+    if (segments.owesCut && recovered.batches.length === 0) recovered.settledOffset = filesEndMax
+    found = { store: makeStore(segments, identity, recovered, recovered.logStartOffset), failure }
     found.store.hasPartialProducers = true
   }
   const { store, failure } = found

@@ -11,7 +11,7 @@ import { DiskError } from "../../io/Disk.ts"
 import { DELETED_SUFFIX } from "./DirectoryName.ts"
 import type { SegmentFile } from "./SegmentFile.ts"
 import type { Swap } from "./SegmentSwap.ts"
-import type { StoreContext } from "./SegmentsContext.ts"
+import { StorageError, type StoreContext } from "./SegmentsContext.ts"
 
 export const LEADER_EPOCH_FILE = "leader-epoch-checkpoint"
 
@@ -44,6 +44,8 @@ export class Segments {
   isStartUnnoted = false
   /** End of the last file that `removeBelow` has removed. */
   removedBelow = 0
+  /** The start could not read the files, so it could not cut them where the WAL says. The WAL must keep that for the next start. */
+  owesCut = false
   /** Cut in memory, not yet on disk. */
   #cuts: Array<{ readonly file: SegmentFile; readonly removed: boolean }> = []
 
@@ -69,7 +71,7 @@ export class Segments {
     return bytes
   }
   get hasCuts(): boolean {
-    return this.#cuts.length > 0 || this.unsynced.size > 0 || this.namesUnsynced
+    return this.owesCut || this.#cuts.length > 0 || this.unsynced.size > 0 || this.namesUnsynced
   }
 
   /** Files on the disk still hold what was cut. */
@@ -167,8 +169,9 @@ export class Segments {
     this.files = this.files.filter((file) => file.endOffset > offset)
   }
 
-  /** Does on disk what was cut in memory. Only when the cut's note in the WAL is durable. Throws `DiskError`. */
+  /** Does on disk what was cut in memory. Only when the cut's note in the WAL is durable. Throws `DiskError`, `StorageError`. */
   applyCuts(): void {
+    if (this.owesCut) throw new StorageError({ path: this.directory, reason: "the start could not read these files" })
     const { disk, handles } = this.context
     for (const { file, removed } of this.#cuts) {
       if (!removed) {

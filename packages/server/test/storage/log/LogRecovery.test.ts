@@ -342,3 +342,42 @@ describe("recovery of partition logs", () => {
       })
     ))
 })
+
+it.each([0, 1])("a log whose files a start cannot read remembers its truncation (%i batches behind it)", (behind) =>
+  run(
+    Effect.gen(function* () {
+      let disk = new DiskFaulty(1)
+      let world = yield* start(disk.service, { hasPeers: true })
+      const crash = Effect.gen(function* () {
+        yield* world.wal.flushed
+        const left = disk.crash(1)
+        yield* world.close
+        disk = left
+        world = yield* start(disk.service, { hasPeers: true })
+      })
+      const large = (sequence: number) =>
+        makeBatch({ records: 1, bytes: 35_000, producer: { id: 7, epoch: 0, sequence } })
+      const store = openStream(world, 1)
+      world.settler.begin()
+      for (let i = 0; i < 5; i++) yield* appendWaiting(world, store, large(i))
+      yield* pushOut(world, 1)
+      expect(store.truncateTo(2) && store.beginEpoch(1)).toBe(true)
+      for (let i = 0; i < behind; i++) append(store, makeBatch({ records: 1, bytes: 40_000 }), 1)
+      yield* crash
+      disk.refuse = (operation, path) => (operation === "read" && path.endsWith(".log") ? "EIO" : undefined)
+      expect(openStream(world, 1).failure?.kind).toBe("broken")
+      disk.refuse = () => undefined
+      world.settler.begin()
+      yield* pushOut(world, 1)
+      yield* crash
+      const { logEndOffset, epochs, segments, producers } = openStream(world, 1)
+      expect([logEndOffset, epochs.toPairs(), segments.files[0]!.size]).toEqual([
+        2 + behind,
+        [0, 0, 1, 2],
+        2 * large(0).length
+      ])
+      expect(producers.check(large(2), 0, Date.now()).duplicate).toBeUndefined()
+      yield* world.close
+    })
+  )
+)
