@@ -77,12 +77,20 @@ const verify = Effect.fnUntraced(function* (scrubber: Scrubber, store: Partition
   return undefined
 })
 
+/** Only a start rebuilds the producer state. A healthy replica with a partial one would show aborted records and store retries twice. */
+const repair = (store: PartitionStore): void =>
+  store.hasPartialProducers
+    ? store.context.warn(
+        `${store.segments.directory} is readable again. Restart the node to rebuild its producer state.`
+      )
+    : store.repaired()
+
 const scrub = (scrubber: Scrubber, store: PartitionStore): Effect.Effect<void> => {
   const before = store.failure
   return Effect.match(verify(scrubber, store), {
     onSuccess: (problem) => {
       if (problem !== undefined) store.fail({ kind: "damaged", reason: problem })
-      else if (before?.kind === "damaged" && store.failure === before) store.repaired()
+      else if (before?.kind === "damaged" && store.failure === before) repair(store)
     },
     // Any other error is temporary, such as a truncation during the read: the next pass tries again.
     onFailure: (error) => store.failIfDamaged(storageError(store.segments.directory, error))

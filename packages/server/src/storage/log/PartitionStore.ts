@@ -448,7 +448,6 @@ export class PartitionStore {
   repaired(): void {
     if (this.deleted) return
     this.failure = undefined
-    this.hasPartialProducers = false
     saveFailure(this.segments, undefined)
     this.owner?.failureChanged?.()
   }

@@ -1,9 +1,11 @@
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import type { Disk } from "@chronik-effect/server/io/Disk.ts"
+import * as ScrubModule from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { readSnapshots } from "@chronik-effect/server/storage/log/PartitionStoreSnapshots.ts"
-import { Effect, Logger } from "effect"
+import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
+import { Context, Effect, Layer, Logger } from "effect"
 import { expect, it } from "vitest"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import { appendWaiting, makeBatch, openStream, SETTINGS, start, type World } from "./PartitionStoreWorld.ts"
@@ -45,6 +47,15 @@ const crash = Effect.fnUntraced(function* (disk: DiskFaulty, world: World) {
   yield* world.close
   return left
 })
+
+const scrubOnce = Effect.fnUntraced(function* ({ stores }: World) {
+  const layer = ScrubModule.layer(
+    () => ({ bytesPerSecond: 1e12, intervalMs: 1 }),
+    () => () => {}
+  )
+  const built = yield* Layer.build(Layer.provide(layer, Layer.succeed(PartitionStores, stores)))
+  while (Context.get(built, ScrubModule.Scrub).stats.passes === 0) yield* Effect.yieldNow
+}, Effect.scoped)
 
 /** The older snapshot knows producer 1's transaction as open, and the newer one as aborted. The WAL holds neither. */
 const twoSnapshots = Effect.gen(function* () {
@@ -162,9 +173,10 @@ it("saves no state that was rebuilt from a damaged file, so that restoring the f
       setMagic(left, 0)
       const damaged = yield* start(left.service)
       expect(open(damaged).failure?.kind).toBe("damaged")
+      setMagic(left, 2)
+      yield* scrubOnce(damaged)
+      expect(open(damaged).failure?.kind).toBe("damaged")
       yield* pushOut(damaged)
-      const restored = yield* crash(left, damaged)
-      setMagic(restored, 2)
-      expect(yield* stateAfterStart(restored)).toEqual({ ...STATE, open: [-1, 5, 8] })
+      expect(yield* stateAfterStart(yield* crash(left, damaged))).toEqual({ ...STATE, open: [-1, 5, 8] })
     })
   ))
