@@ -298,7 +298,7 @@ const layerWal = (config: NodeConfigShape, ground: Ground) =>
         expectedEnd: config.durability === "durable" ? expectedEnd : undefined,
         lockLost
       })
-      if (hasPeers) yield* expectFiles(directory)
+      if (hasPeers) yield* expectFiles(directory, wal)
       return wal
     })
   )

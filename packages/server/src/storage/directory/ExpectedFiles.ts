@@ -9,6 +9,7 @@ import { Data, Effect } from "effect"
 import { attemptDisk, Disk, type DiskError, writeWhole } from "../../io/Disk.ts"
 import { CHECKPOINT_FILE, encodeCheckpoint, readCheckpoint } from "../log/Checkpoint.ts"
 import { StorageError } from "../log/SegmentsContext.ts"
+import type { Wal } from "../wal/Wal.ts"
 
 const HAS_CHECKPOINT = "has-checkpoint"
 
@@ -37,15 +38,19 @@ export const expectedWalEnd: (
 })
 
 /** After the log is opened: from now on, each start expects both. */
-export const expectFiles: (directory: string) => Effect.Effect<void, DiskError, Disk> = (directory) =>
+export const expectFiles = (directory: string, log: Wal["Service"]): Effect.Effect<void, DiskError, Disk> =>
   Effect.flatMap(Disk, (disk) =>
     attemptDisk(() => {
       const wal = disk.join(directory, "wal")
       if (disk.exists(disk.join(wal, HAS_CHECKPOINT))) return
-      if (disk.exists(disk.join(directory, CHECKPOINT_FILE))) disk.syncDirectory(directory)
-      else {
+      const checkpoint = readCheckpoint(disk, directory)
+      if (checkpoint === undefined) {
         const empty = encodeCheckpoint({ address: 0, clean: false, partitions: [] }, disk.crc32)
         writeWhole(disk, directory, CHECKPOINT_FILE, empty)
+      } else {
+        // An older release's checkpoint that is ahead of the log: a start that ends before its first block would leave it so.
+        if (checkpoint.address > (log.segments().findLast(({ sealed }) => sealed)?.endAddress ?? 0)) return
+        disk.syncDirectory(directory)
       }
       disk.open(disk.join(wal, HAS_CHECKPOINT), "create").close()
       disk.syncDirectory(wal)
