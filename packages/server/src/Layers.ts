@@ -44,7 +44,7 @@ import type * as Partitions from "./replication/Partitions.ts"
 import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
 import * as Scrub from "./storage/cleaning/Scrub.ts"
-import { expectedWalEnd, expectFiles } from "./storage/directory/ExpectedFiles.ts"
+import { expectedWalEnd, expectFiles, expectNoFiles } from "./storage/directory/ExpectedFiles.ts"
 import { migrate } from "./storage/directory/Migration.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
 import * as PartitionStores from "./storage/log/PartitionStores.ts"
@@ -287,6 +287,7 @@ const layerWal = (config: NodeConfigShape, ground: Ground) =>
       const { lockLost } = yield* NodeIdentity
       const directory = directoryOf(config)
       const hasPeers = config.peers !== undefined
+      const isDurable = config.durability === "durable"
       const expectedEnd = hasPeers ? yield* expectedWalEnd(directory) : undefined
       const wal = yield* WalLayer.make({
         ...ground.wal,
@@ -295,10 +296,11 @@ const layerWal = (config: NodeConfigShape, ground: Ground) =>
         startBlocks: WAL_START_BLOCKS,
         stallMs: config.broker.integer("disk.stall.timeout.ms"),
         // Without fsync, a power cut keeps any part of the last writes.
-        expectedEnd: config.durability === "durable" ? expectedEnd : undefined,
+        expectedEnd: isDurable ? expectedEnd : undefined,
         lockLost
       })
-      if (hasPeers) yield* expectFiles(directory, wal)
+      if (!isDurable) yield* expectNoFiles(directory)
+      else if (hasPeers) yield* expectFiles(directory, wal)
       return wal
     })
   )

@@ -68,7 +68,7 @@ export const DAMAGED_DIRECTORY_MUTATIONS: ReadonlyArray<Mutation> = [
   seenBy("a node is refilled after its checkpoint is deleted")(
     "a start does not miss its checkpoint",
     "server/src/Layers.ts",
-    "if (hasPeers) yield* expectFiles(directory, wal)",
+    "else if (hasPeers) yield* expectFiles(directory, wal)",
     ""
   ),
   seenBy("a node is refilled after its log is cut short")(

@@ -56,3 +56,14 @@ export const expectFiles = (directory: string, log: Wal["Service"]): Effect.Effe
       disk.syncDirectory(wal)
     })
   )
+
+/** For a node that runs without fsync: after a power cut its checkpoint may be ahead of its log, also if the next start is durable. */
+export const expectNoFiles = (directory: string): Effect.Effect<void, DiskError, Disk> =>
+  Effect.flatMap(Disk, (disk) =>
+    attemptDisk(() => {
+      const wal = disk.join(directory, "wal")
+      if (!disk.exists(disk.join(wal, HAS_CHECKPOINT))) return
+      disk.remove(disk.join(wal, HAS_CHECKPOINT))
+      disk.syncDirectory(wal)
+    })
+  )
