@@ -120,13 +120,25 @@ export const compareLogs = (place: Place, logs: ReadonlyMap<number, Uint8Array>,
   }
 }
 
-/** What idempotent producers wrote last, as each replica knows it: the next leader takes their next batch by that. */
-export const compareProducers = (place: Place, replicas: ReadonlyMap<number, Partition>): void => {
+export const producersIn = (log: Uint8Array): ReadonlySet<number> => {
+  const ids = new Set<number>()
+  for (let at = 0; at < log.length; at += RecordBatch.sizeInBytes(log, at)) ids.add(RecordBatch.producerId(log, at))
+  return ids
+}
+
+/** What idempotent producers wrote last, as each replica knows it: the next leader takes their next batch by that. Default: all producers. */
+export const compareProducers = (
+  place: Place,
+  replicas: ReadonlyMap<number, Partition>,
+  only?: ReadonlySet<number>
+): void => {
   // Who is only now being added knows what it has copied so far.
   const end = Math.max(...[...replicas.values()].map(({ store }) => store.logEndOffset))
   const whole = [...replicas].filter(([, { store }]) => store.logEndOffset === end)
   const known = whole.map(([node, { store }]) => {
-    const written = [...store.producers.entries()].filter(({ lastSequence }) => lastSequence >= 0)
+    const written = [...store.producers.entries()].filter(
+      ({ producerId, lastSequence }) => lastSequence >= 0 && (only?.has(producerId) ?? true)
+    )
     const text = written.map(({ producerId, lastSequence }) => `${producerId}: ${lastSequence}`).sort()
     return { node, text: text.join(", ") }
   })

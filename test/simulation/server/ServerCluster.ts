@@ -73,6 +73,8 @@ export class ServerCluster {
   readonly complaints: Array<string> = []
   /** Faults that explain an error in a node's log. */
   readonly excuses: Array<(node: number, sentence: string) => boolean> = []
+  /** `topic-partition` where a full disk rejected the producer state of a reset. A crash may then lose it, as documented. */
+  readonly unsavedProducers = new Set<string>()
   /** The node that an operator is removing: it may end by itself. */
   leaving: number | undefined
   readonly #disks: ReadonlyArray<MachineDisk>
@@ -102,6 +104,8 @@ export class ServerCluster {
           clockRate: 1 + uniform(this.#random, -clockDrift, clockDrift),
           onEnd: (reason) => this.#ended(node, reason),
           onError: (sentence) => {
+            const unsaved = /Cannot save the producer state of (\S+)\. /.exec(sentence)?.[1]
+            if (unsaved !== undefined) this.unsavedProducers.add(unsaved)
             if (this.excuses.some((excuses) => excuses(node, sentence))) return
             if (this.disk(node).refused === 0) this.complaints.push(`node ${node} logs an error: ${sentence}`)
           }

@@ -23,7 +23,7 @@ import { type RunningWorkload, startWorkload } from "./clients/Workload.ts"
 import { OffsetHistory } from "./OffsetHistory.ts"
 import { RecordHistory } from "./RecordHistory.ts"
 import { falseAlarm, RestoredSnapshots } from "./RestoredSnapshots.ts"
-import { compareLogs, compareProducers, logOf, placesAt, restless } from "./ServerAtRest.ts"
+import { compareLogs, compareProducers, logOf, placesAt, producersIn, restless } from "./ServerAtRest.ts"
 import { brokerOf, ServerCluster } from "./ServerCluster.ts"
 import { ServerDamage, scrubSettings } from "./ServerDamage.ts"
 import { ServerFaults, STALL_MS } from "./ServerFaults.ts"
@@ -178,7 +178,9 @@ class Run {
       }
       compareLogs(place, logs, Math.max(...replicas.map(({ partition }) => partition.store.cleanedOffset)))
       const held = replicas.filter(({ partition }) => !partition.store.deleted)
-      compareProducers(place, new Map(held.map(({ node, partition }) => [node, partition])))
+      const isUnsaved = this.#cluster.unsavedProducers.has(`${place.topic}-${place.partition}`)
+      const only = isUnsaved ? producersIn([...logs.values()][0]!) : undefined
+      compareProducers(place, new Map(held.map(({ node, partition }) => [node, partition])), only)
     }
   }
 

@@ -224,7 +224,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     return true
   }
 
-  /** Without room for it the log goes on all the same: only a crash before the next settling forgets it. */
+  /** The reset does not wait for room, because it may be what frees the disk. Only a crash before the next settling loses the state. */
   #saveProducers(): void {
     try {
       saveGivenProducers(this.#store)
@@ -232,7 +232,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       if (!(error instanceof DiskError)) throw error
       const { topic, partition } = this.partition
       this.#store.context.report(
-        `What producers had written to ${topic}-${partition} before offset ${this.#store.logStartOffset} is kept in memory only. ${error.message}`
+        `Cannot save the producer state of ${topic}-${partition}. ${error.message} If the node crashes before it has room again, retries of records below offset ${this.#store.logStartOffset} may be stored twice.`
       )
     }
   }
