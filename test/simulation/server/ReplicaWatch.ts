@@ -60,7 +60,9 @@ export class ReplicaWatch {
       const watched = this.#watched.get(partition) ?? this.#begin(node, partition)
       this.#promises(watched.held, node, partition, replica)
       this.#commits(watched, node, partition)
-      watched.held.end = replica.logEndOffset
+      // Damage has taken the end of this log. Like a lost disk, it counts as a holder.
+      const hasLostEnd = partition.store.failure?.kind === "incomplete"
+      watched.held.end = hasLostEnd ? Number.POSITIVE_INFINITY : replica.logEndOffset
       if (placed !== undefined) this.#majority(watched, partition, placed)
     }
   }
