@@ -149,15 +149,10 @@ export class State {
         else if (entry.index >= this.image.offset) {
           const { image, delta, result } = applyEntry(this.image, entry)
           this.image = image
-          if (result !== undefined) {
-            this.#notify(delta, problems, false)
-            const waiter = entry.ticket === undefined ? undefined : this.#waiters.get(entry.ticket)
-            if (waiter !== undefined) woken.push([waiter, result, entry.index + 1])
-          } else if (entry.ticket !== undefined) {
-            // A change of the log's own members.
-            const waiter = this.#waiters.get(entry.ticket)
-            if (waiter !== undefined) woken.push([waiter, { _tag: "Applied" }, entry.index + 1])
-          }
+          this.#notify(delta, problems, false)
+          const waiter = entry.ticket === undefined ? undefined : this.#waiters.get(entry.ticket)
+          // A change of the log's own members has no result.
+          if (waiter !== undefined) woken.push([waiter, result ?? { _tag: "Applied" }, entry.index + 1])
         }
         applied++
       }

@@ -22,6 +22,13 @@ export const STATUS_MUTATIONS: ReadonlyArray<Mutation> = [
     "a restarted node is in sync only once it has caught up"
   ),
   planted(
+    "the controller does not hear of entries without a command",
+    "server/src/metadata/MetadataState.ts",
+    "this.#notify(delta, problems, false)",
+    "if (result !== undefined) this.#notify(delta, problems, false)",
+    "an in-sync set changes right after a change of voters"
+  ),
+  planted(
     "the status trusts the in-sync set",
     "core/src/node/HealthReport.ts",
     " || !isCurrent(node)",

@@ -147,6 +147,17 @@ const replaced = (scene: Scene): void => {
   )
 }
 
+/** The last entry of the metadata log is the change of voters, which is no command. */
+const lagsAfterVoterChange = (scene: Scene): void => {
+  const [, leader, slow] = scene.othersThan(scene.controller) as [number, number, number]
+  scene.ask("the topic", (kafka) => createTopic(kafka, { name: "t", assignments: [[leader, slow, scene.controller]] }))
+  replaced(scene)
+  scene.pass(500)
+  scene.part(leader, [slow])
+  write(scene, 1)
+  scene.until("the follower leaves the in-sync set", () => !inSync(scene, leader).includes(slow))
+}
+
 export const STATUS_SCENES: ReadonlyArray<Play> = [
   { name: "a restarted node is in sync only once it has caught up", nodes: 3, sets: PATIENT, play: restarted },
   {
@@ -157,5 +168,6 @@ export const STATUS_SCENES: ReadonlyArray<Play> = [
   },
   { name: "the status tells a partition that rejects writes", nodes: 3, sets: PATIENT, play: rejecting },
   { name: "a node without a controller sends clients to the others", nodes: 3, sets: PATIENT, play: cutOff },
-  { name: "the status is healthy only once a replaced disk votes", nodes: 3, sets: PATIENT, play: replaced }
+  { name: "the status is healthy only once a replaced disk votes", nodes: 3, sets: PATIENT, play: replaced },
+  { name: "an in-sync set changes right after a change of voters", nodes: 5, play: lagsAfterVoterChange }
 ]
