@@ -1,7 +1,14 @@
 import { defineConfig } from "vitest/config"
 import ClosingLine from "./test/support/closingLine.ts"
 
-const CORE = ["packages/core/test/**/*.test.ts"]
+/** These change no global state and leave nothing running, so they can share a process and load the sources once. */
+const UNITS = [
+  "packages/core/test/**/*.test.ts",
+  "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,replication,storage}/**/*.test.ts",
+  "packages/cli/test/{args,render,settings}/**/*.test.ts",
+  "test/simulation/{check,kernel,workload}/**/*.test.ts",
+  "test/tidy/**/*.test.ts"
+]
 /** These call `vi.mock`, which needs Vite's module runner. */
 const MOCKING = ["packages/server/test/io/FileSyncs.test.ts", "packages/server/test/security/Users.test.ts"]
 /** Projects of users, for other test runners: `npm run installed` runs them. */
@@ -23,15 +30,14 @@ export default defineConfig({
     globalSetup: "test/support/bundleSetup.ts",
     reporters: ["default", new ClosingLine()],
     projects: [
-      // The core is pure, so its test files can share a process.
-      { test: { ...native, name: "core", include: CORE, isolate: false } },
+      { test: { ...native, name: "units", include: UNITS, isolate: false } },
       { test: { ...shared, name: "mocking", include: MOCKING } },
       {
         test: {
           ...native,
           name: "broker",
           include: ["packages/*/test/**/*.test.ts", "test/**/*.test.ts"],
-          exclude: [...CORE, ...MOCKING, ...NO_TESTS]
+          exclude: [...UNITS, ...MOCKING, ...NO_TESTS]
         }
       }
     ]
