@@ -9,8 +9,12 @@ const UNITS = [
   "test/simulation/{check,kernel,workload}/**/*.test.ts",
   "test/tidy/**/*.test.ts"
 ]
-/** These call `vi.mock`, which needs Vite's module runner. */
-const MOCKING = ["packages/server/test/io/FileSyncs.test.ts", "packages/server/test/security/Users.test.ts"]
+/** These need modules of their own: the first expects unused CRC memory, and the others call `vi.mock`, which needs Vite's module runner. */
+const OWN_MODULES = [
+  "packages/core/test/base/Crc32c.test.ts",
+  "packages/server/test/io/FileSyncs.test.ts",
+  "packages/server/test/security/Users.test.ts"
+]
 /** Projects of users, for other test runners: `npm run installed` runs them. */
 const NO_TESTS = ["**/node_modules/**", "test/install/projects/**"]
 
@@ -30,14 +34,14 @@ export default defineConfig({
     globalSetup: "test/support/bundleSetup.ts",
     reporters: ["default", new ClosingLine()],
     projects: [
-      { test: { ...native, name: "units", include: UNITS, isolate: false } },
-      { test: { ...shared, name: "mocking", include: MOCKING } },
+      { test: { ...native, name: "units", include: UNITS, exclude: OWN_MODULES, isolate: false } },
+      { test: { ...shared, name: "own modules", include: OWN_MODULES } },
       {
         test: {
           ...native,
           name: "broker",
           include: ["packages/*/test/**/*.test.ts", "test/**/*.test.ts"],
-          exclude: [...UNITS, ...MOCKING, ...NO_TESTS]
+          exclude: [...UNITS, ...OWN_MODULES, ...NO_TESTS]
         }
       }
     ]
