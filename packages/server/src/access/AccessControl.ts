@@ -1,8 +1,8 @@
 /**
- * The node's authorizer: what `authorizer.class.name` asks for, over the ACLs of the metadata image, which it follows.
+ * The node's authorizer, enabled by `authorizer.class.name` and kept up to date with the ACLs in the metadata image.
  *
- * Without one (the default) everybody may do everything, and nothing is asked anywhere. It decides here, on the node that a client
- * has asked: what is passed on to other nodes are decided commands.
+ * By default there is no authorizer: everything is allowed and no checks run. Authorization happens on the node that
+ * receives the client's request. Commands that are forwarded to other nodes are already authorized.
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
@@ -13,9 +13,9 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type Audit, makeAudit } from "./Audit.ts"
 
 export interface NodeAccess {
-  /** Undefined: everybody may do everything. */
+  /** Undefined if everything is allowed. */
   readonly authorizer: Authorizer | undefined
-  /** Undefined: nobody wants to know who did what. */
+  /** Undefined if the audit log is disabled. */
   readonly audit: Audit | undefined
 }
 

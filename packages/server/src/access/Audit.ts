@@ -1,8 +1,9 @@
 /**
- * Who did what: a line of the node's log for each request that changes something, and for what somebody wanted and may not.
+ * The audit log: one line in the node's log for each request that changes something, and for each denied operation.
  *
- * Names only, never values: those of configs, credentials and tokens can be secrets. Whoever asks in vain again and again, as clients
- * do, gets one line a minute for each thing that he may not do. Text that a client chose is escaped, so it cannot start a line.
+ * It logs names but never values, because config values, credentials and tokens can be secrets. Clients retry denied
+ * requests, so each distinct denial is logged at most once per minute. Text from a client is escaped so that it cannot
+ * forge a line.
  */
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
@@ -11,7 +12,7 @@ import type { Asker } from "@chronik-effect/core/security/Authorizer.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 
-/** What one line says beside its text. */
+/** The structured annotations of an audit line. */
 export type Facts = Readonly<Record<string, string>>
 
 export interface Refusal {
@@ -34,7 +35,10 @@ export class Audit {
     this.#nowMs = nowMs
   }
 
-  /** A request that changes something was answered with this code. `isFrequent`: the same line is written once a minute. */
+  /**
+   * Logs a request that changes something, and its outcome. With `isFrequent`, identical lines are logged once per
+   * minute.
+   */
   did(
     asker: Asker & { readonly clientId: string | null },
     api: string,
@@ -58,7 +62,7 @@ export class Audit {
   refused(asker: Asker, apiKey: number, { operation, resourceType, name }: Refusal): void {
     const who = cut(principalText(asker.principal))
     const wanted = `${nameOf(Operation, operation)} on ${nameOf(ResourceType, resourceType)} ${cut(name)}`
-    const text = `${who} from ${asker.host} may not ${wanted}`
+    const text = `${who} from ${asker.host} was denied ${wanted}`
     if (!this.#isDue(text)) return
     const api = apiName(apiKey)
     this.#write(`${text} (${api})`, { principal: who, host: asker.host, api, what: wanted, outcome: "refused" })

@@ -1,7 +1,8 @@
 /**
- * Delegation tokens (KIP-48): who has logged in otherwise gets a secret for his workers, which ends by itself.
+ * Delegation tokens (KIP-48): expiring secrets that a user who authenticated in another way can give to their workers.
  *
- * A token's secret is made from its id and is stored nowhere. Tokens that have ended are removed when the next one is made.
+ * A token's secret is derived from its id and is never stored. Expired tokens are removed when the next token is
+ * created.
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { SecurityCommand } from "@chronik-effect/core/metadata/Command.ts"
@@ -17,14 +18,16 @@ import { type Proposed, proposeSecurity } from "./SecurityChanges.ts"
 
 const TOKENS_MAX = 10_000
 
-/** A token with what its owner proves himself by. */
+/** A token together with its secret (the HMAC). */
 export interface KnownToken extends DelegationToken {
   readonly secret: Uint8Array
 }
 
 export type Outcome<A> = A | ErrorCode
 
-/** Who is known by a token, or not at all, has nothing to do with tokens. */
+/**
+ * Whether the principal may send token requests. Anonymous clients and clients that authenticated with a token may not.
+ */
 export const mayAskForTokens = (principal: Principal): boolean =>
   !principal.token && !samePrincipal(principal, anonymous)
 
@@ -32,7 +35,10 @@ const hasEnded = (token: DelegationToken, nowMs: number): boolean => Math.min(to
 
 const isRenewer = (token: DelegationToken, who: string): boolean => token.owner === who || token.renewers.includes(who)
 
-/** The times in a refusal, as Kafka has them: -1 from the broker that was asked, and 0 from the controller, which refuses the rest. */
+/**
+ * Returns the timestamp for an error response, matching Kafka: -1 for errors that its broker raises, 0 for errors that
+ * its controller raises.
+ */
 export const refusedTime = (errorCode: ErrorCode): number =>
   errorCode === ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED ||
   errorCode === ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED
@@ -43,7 +49,7 @@ export interface NewToken {
   readonly owner: string
   readonly requester: string
   readonly renewers: ReadonlyArray<string>
-  /** 0 or less: as long as the broker allows. */
+  /** 0 or less means the broker's maximum. */
   readonly maxLifetimeMs: number
 }
 
@@ -80,7 +86,7 @@ export class DelegationTokens {
     return secret
   }
 
-  /** All that fit. */
+  /** Returns the tokens that match the predicate. */
   list(fits: (token: DelegationToken) => boolean): ReadonlyArray<KnownToken> {
     return [...HashMap.values(this.#image.delegationTokens)]
       .filter(fits)
@@ -116,7 +122,7 @@ export class DelegationTokens {
     )
   }
 
-  /** The time at which it ends then. */
+  /** Renews a token and returns its new expiry time. */
   renew(secret: Uint8Array, who: Principal, periodMs: number): Effect.Effect<Outcome<{ readonly expiresMs: number }>> {
     const token = this.#bySecret(secret)
     const nowMs = this.#now()
@@ -127,7 +133,7 @@ export class DelegationTokens {
     return this.#until(token, nowMs + (periodMs > 0 ? Math.min(longest, periodMs) : longest))
   }
 
-  /** With a negative period it ends at once. */
+  /** Sets a token's expiry time. A negative period expires it immediately. */
   expire(secret: Uint8Array, who: Principal, periodMs: number): Effect.Effect<Outcome<{ readonly expiresMs: number }>> {
     const token = this.#bySecret(secret)
     const nowMs = this.#now()
@@ -163,7 +169,7 @@ export class DelegationTokens {
   }
 }
 
-/** Kafka's form of an id. Tools take a leading "-" for a flag. */
+/** Returns an id in Kafka's format. It never starts with "-", which command-line tools would parse as a flag. */
 const newTokenId = (): string => {
   const id = Buffer.from(runtime.randomBytes(16)).toString("base64url")
   return id.startsWith("-") ? newTokenId() : id

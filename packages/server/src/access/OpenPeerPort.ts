@@ -1,8 +1,10 @@
 /**
- * ACLs in a cluster without a secret, which Kafka's voters form over a controller listener without authentication.
+ * A guard against ACLs that a cluster without a secret cannot enforce. Such a cluster corresponds to Kafka with an
+ * unauthenticated controller listener.
  *
- * With `allow.everyone.if.no.acl.found=true`, that listener in Kafka lets anyone act as a node until the cluster resource has an ACL. The
- * peer port does not check ACLs, so from then on it would be more open than Kafka's. Such an ACL therefore needs a cluster secret.
+ * With `allow.everyone.if.no.acl.found=true`, that listener in Kafka lets any process act as a node until the cluster
+ * resource has an ACL. The peer port does not check ACLs, so from then on it would be more open than Kafka's listener.
+ * Such an ACL therefore needs a cluster secret.
  */
 import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
 import { type Acl, ResourceType } from "@chronik-effect/core/security/Acl.ts"
@@ -13,7 +15,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 const NEEDS_SECRET =
   'With allow.everyone.if.no.acl.found=true and no cluster secret, any process could bypass an ACL on the cluster resource through the peer port. Restart each node with the same --cluster-secret-file and "--previous-cluster-secret-file none", then again without the second flag.'
 
-/** Why this node cannot enforce the ACL; undefined if it can. */
+/** Returns the reason why this node cannot enforce the ACL, or undefined if it can. */
 export const unenforceable = ({ peersWithoutSecret, broker }: NodeConfigShape, acl: Acl): string | undefined =>
   peersWithoutSecret === true &&
   acl.resourceType === ResourceType.CLUSTER &&
@@ -22,7 +24,7 @@ export const unenforceable = ({ peersWithoutSecret, broker }: NodeConfigShape, a
     ? NEEDS_SECRET
     : undefined
 
-/** Fails the start if the cluster has such an ACL. The node's metadata must be current. */
+/** Fails startup if the cluster has an ACL that this node cannot enforce. The node's metadata must be current. */
 export const checkStoredAcls = (config: NodeConfigShape): Effect.Effect<void, InvalidNodeConfig, MetadataStore> =>
   Effect.flatMap(MetadataStore, ({ image }) =>
     HashMap.some(image().acls, (acl) => unenforceable(config, acl) !== undefined)

@@ -1,4 +1,6 @@
-/** Changes of ACLs, users and tokens on their way into the metadata log, and what a client is told of them. */
+/**
+ * Proposes changes of ACLs, users and tokens to the metadata log, and maps the result to an error code for the client.
+ */
 import type { SecurityCommand } from "@chronik-effect/core/metadata/Command.ts"
 import { nodesWithout } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -11,14 +13,17 @@ export interface Proposed {
   readonly message: string | null
 }
 
-/** Refused while a node of the cluster is too old for it: it could not go on. */
+/**
+ * Proposes a change. Rejects it while any node runs a release that is too old to apply it, because that node would
+ * stop.
+ */
 export const proposeSecurity = (store: MetadataStore["Service"], command: SecurityCommand): Effect.Effect<Proposed> =>
   Effect.suspend(() => {
     const old = store.shared === undefined ? [] : nodesWithout(store.image(), command)
     if (old.length > 0) {
       return Effect.succeed({
         errorCode: ErrorCode.UNSUPPORTED_VERSION,
-        message: `Node ${old.join(", ")} runs a release that does not know this change: upgrade it, or remove it from the cluster.`
+        message: `Node ${old.join(", ")} runs a release that does not support this change. Upgrade it, or remove it ` + "from the cluster."
       })
     }
     return store.propose(command).pipe(

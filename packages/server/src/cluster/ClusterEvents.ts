@@ -1,7 +1,7 @@
 /**
- * What the metadata log tells operators: who leads what from now on, and which nodes come and go.
+ * Derives operator events from the metadata log: leader changes, and nodes that join, go down, recover or are removed.
  *
- * A fail-over moves thousands of partitions with one command: beyond a few they are told as one event.
+ * One failover command can move thousands of leaders, so larger batches are reported as one event per new leader.
  */
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { BrokerImage, MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -36,28 +36,28 @@ const movesIn = ({ partitionsChanged }: MetadataDelta, before: MetadataImage): R
 const tellMoves = (events: EventLog, moves: ReadonlyArray<Move>): void => {
   if (moves.length <= SINGLY_MAX) {
     for (const { topic, partition, from, to } of moves) {
-      const text = `${topic}-${partition} is led by ${nodeName(to)}, before by ${nodeName(from)}.`
+      const text = `The leader of ${topic}-${partition} changed from ${nodeName(from)} to ${nodeName(to)}.`
       events.add("leader-changed", text, { topic, partition, subject: to })
     }
     return
   }
   for (const [to, led] of Map.groupBy(moves, (move) => move.to)) {
-    events.add("leader-changed", `${led.length} partitions are led by ${nodeName(to)} from now on.`, { subject: to })
+    events.add("leader-changed", `The leader of ${led.length} partitions changed to ${nodeName(to)}.`, { subject: to })
   }
 }
 
 const tellNode = (events: EventLog, before: BrokerImage | undefined, now: BrokerImage): void => {
   const subject = now.nodeId
   if (before?.incarnation !== now.incarnation) {
-    const again = before === undefined ? "has joined" : "has started anew"
+    const again = before === undefined ? "has joined" : "has restarted"
     events.add("node-started", `Node ${subject} ${again}.`, { subject })
   } else if (before.fenced !== now.fenced) {
-    if (now.fenced) events.add("node-lost", `Node ${subject} is silent: others take over what it led.`, { subject })
-    else events.add("node-back", `Node ${subject} is back.`, { subject })
+    if (now.fenced) events.add("node-lost", `Node ${subject} is down. Other nodes take over the partitions that it led.`, { subject })
+    else events.add("node-back", `Node ${subject} is up again.`, { subject })
   }
 }
 
-/** Tells what is different in `now`. */
+/** Adds an event for each difference between `before` and `now`. */
 export const tellChanges = (
   events: EventLog,
   delta: MetadataDelta,
@@ -69,7 +69,7 @@ export const tellChanges = (
   for (const broker of now.brokers.values()) tellNode(events, before.brokers.get(broker.nodeId), broker)
   for (const { nodeId: subject } of before.brokers.values()) {
     if (!now.brokers.has(subject)) {
-      events.add("node-removed", `Node ${subject} belongs to the cluster no longer.`, { subject })
+      events.add("node-removed", `Node ${subject} was removed from the cluster.`, { subject })
     }
   }
 }

@@ -1,12 +1,16 @@
 /**
- * `cluster.json` in the data directory of a node with peers: the cluster that it belongs to, and whom it began that cluster with.
+ * `cluster.json`, the file in which a node with peers records its cluster id and the cluster's initial voters.
  *
- * `{ clusterId, voters: [{ node, directoryId }] }`. Written once, before the node takes part in anything: whoever began a cluster must
- * begin with the same voters at each start, until the metadata log itself says who they are. `voters` is empty for a node that joined.
+ * The format is `{ clusterId, voters: [{ node, directoryId }] }`. The file is written before the node takes part in
+ * anything, because a founder must start with the same voters every time until the metadata log itself lists them.
+ * `voters` is empty on a node that joined later.
  *
- * `refused: true` is added when the cluster has taken another process, or another disk, for this node: a directory that says so is never
- * started again, since its next start would pass for the newest one. `removed: true` does the same where an operator has let the node go.
- * `recovering: true` is there while `cluster recover` changes the directory (`Recovery`), which is the only thing that replaces `clusterId`.
+ * Three flags prevent the node from starting:
+ * - `refused: true`: the cluster has accepted another process or disk for this node id. The flag is permanent, because
+ *   the next start from this directory would look like the newest incarnation.
+ * - `removed: true`: an operator has removed the node. This flag is permanent too.
+ * - `recovering: true`: `cluster recover` is changing the directory (`Recovery`). Only that command replaces
+ *   `clusterId`.
  */
 import { Data, Effect, Schema } from "effect"
 import { Disk, DiskError, readWhole, writeWhole } from "../io/Disk.ts"
@@ -30,24 +34,24 @@ export class ClusterFileRefused extends Data.TaggedError("ClusterFileRefused")<{
     if (this.recovering === true) {
       return `${this.path} shows that "chronik-effect cluster recover --execute" was interrupted. Run it again, then start the node.`
     }
-    return `${this.path} cannot be read. Restore it, or give the node an empty data directory: it then joins as a new one.`
+    return `Cannot read ${this.path}. Restore it, or start the node with an empty data directory so that it joins as ` + "a new node."
   }
 }
 
-/** The cluster does not take this process or its data directory. */
+/** The cluster has rejected this process or its data directory. */
 export class NodeRefused extends Data.TaggedError("NodeRefused")<{ readonly directory: string }> {
   override get message() {
-    return `The cluster does not take this node: another process runs under its id, or ${this.directory} is an older copy. Stop the one that should not be there, and give this node an empty data directory. If it was empty, set this machine's clock right and empty it again: a directory must be made at a later time of day than the one that it replaces.`
+    return `The cluster rejected this node: another process is running with the same node id, or ${this.directory} is ` + "an outdated copy. Stop the duplicate process, if any, and start this node with an empty data directory. " + "If the directory was empty, correct this host's clock and empty the directory again: its creation time " + "must be later than that of the directory it replaces."
   }
 }
 
-/** An operator has let this node go. */
+/** An operator has removed this node from the cluster. */
 export class NodeRemoved extends Data.TaggedError("NodeRemoved")<{
   readonly directory: string
   readonly node: number
 }> {
   override get message() {
-    return `Node ${this.node} was removed from its cluster. To take it in again, run "chronik-effect cluster add-node ${this.node}" there and start it with another data directory than ${this.directory}.`
+    return `Node ${this.node} was removed from its cluster. To add it again, run "chronik-effect cluster add-node ` + `${this.node}" against the cluster, and start the node with a data directory other than ${this.directory}.`
   }
 }
 
@@ -60,7 +64,7 @@ const attempt = <A>(run: () => A): Effect.Effect<A, DiskError> =>
     }
   })
 
-/** Undefined: the directory was never part of a cluster with peers. */
+/** Reads the file. Returns undefined if the directory was never part of a cluster with peers. */
 export const loadClusterFile: (
   directory: string
 ) => Effect.Effect<ClusterFile | undefined, ClusterFileRefused | DiskError, Disk> = Effect.fnUntraced(function* (
@@ -76,7 +80,7 @@ export const loadClusterFile: (
   })
 })
 
-/** The same for a start, which fails if the file forbids it. */
+/** Reads the file at startup. Fails if one of its flags prevents the node from starting. */
 export const readClusterFile: (
   directory: string,
   node: number
@@ -91,7 +95,7 @@ export const readClusterFile: (
     return file.refused === true ? yield* new NodeRefused({ directory }) : file
   })
 
-/** Durable when it completes. */
+/** Writes the file durably. */
 export const writeClusterFile: (directory: string, file: ClusterFile) => Effect.Effect<void, DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, file: ClusterFile) {
     const disk = yield* Disk

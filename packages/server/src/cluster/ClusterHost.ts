@@ -1,4 +1,4 @@
-/** This node as its machines see it: who it is, its clock, and its way to the others. */
+/** The environment of this node's state machines: its identity, its clock and a way to send messages to other nodes. */
 import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
 import { Context, Effect, Layer } from "effect"
 import { Alarm } from "../actor/Alarm.ts"
@@ -29,7 +29,7 @@ export class ClusterHost extends Context.Service<
           incarnation,
           nowMs,
           tell: (to, message) => {
-            // A node talks to itself without a network, but never inside its own turn.
+            // A message to this node bypasses the network, but is never delivered inside the callback that sent it.
             if (to === node) afterCallback(() => incoming.control(node, message))
             else peers.send(to, "control", message)
           },

@@ -1,7 +1,9 @@
 /**
- * A start of a cluster member that finds its write-ahead log, checkpoint or metadata damaged. It asks the cluster whether the other nodes
- * hold everything that it held (`core/metadata/Refill`). If so, the directory becomes an empty disk of the same cluster
- * (`storage/directory/DamagedFiles`); if not, the files stay and the start fails.
+ * Startup of a cluster member whose write-ahead log, checkpoint or metadata is damaged.
+ *
+ * The node asks the cluster whether the other nodes have all of its data (`core/metadata/Refill`). If they do, the
+ * directory becomes an empty disk of the same cluster (`storage/directory/DamagedFiles`). If not, the files stay and
+ * startup fails.
  */
 import type { Obstacle } from "@chronik-effect/core/metadata/Refill.ts"
 import type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -22,26 +24,32 @@ export class RefillRefused extends Data.TaggedError("RefillRefused")<{
   readonly reason: string
 }> {
   override get message() {
-    return `${this.damage} This node cannot be refilled from the cluster, so its files stay in place. ${this.reason} To give up what only this node holds, start it with an empty data directory.`
+    return `${this.damage} This node cannot be rebuilt from the cluster, so its files stay in place. ${this.reason} ` + "To discard the data that only this node has, start it with an empty data directory."
   }
 }
 
-/** Long enough for the other nodes to start after a power cut. */
+/** Long enough for the other nodes to start after a power failure. */
 const PATIENCE_MS = 30_000
 const PAUSE_MS = 200
 
 const waiting = (reason: string): Obstacle => ({ reason, isFinal: false })
 const NO_CONTROLLER = waiting(
-  "No controller has responded. Check that a majority of the voters runs this release without this node and that --peer names them, then start this node again."
+  "No controller has responded. Check that a majority of the voters, not counting this node, is up and runs " + "this release, and that --peer lists them. Then start this node again."
 )
 
-/** What is damaged, as sentences. Undefined: the error proves no damage, like a refusal by the operating system or an unknown format. */
+/**
+ * Describes the damage. Returns undefined if the error does not prove damage, such as an operating system error or an
+ * unknown format.
+ */
 export const damageOf = (error: unknown): string | undefined => {
   if (error instanceof WalCorrupt || error instanceof MetadataUnreadable) return error.damage
   return error instanceof CheckpointLost ? error.message : undefined
 }
 
-/** Needs the lock and the peer port, so the start that failed must have been closed. */
+/**
+ * Replaces the damaged directory once the cluster agrees. Needs the directory lock and the peer port, so the failed
+ * startup must have released them.
+ */
 export const giveUpDirectory = Effect.fnUntraced(function* (
   directory: string,
   configured: ReadonlyArray<PeerAddress>,
@@ -55,14 +63,15 @@ export const giveUpDirectory = Effect.fnUntraced(function* (
   own.current = { ...own.current, clusterId, holdsMetadata: true, founders: undefined }
   const links = yield* Peers
   links.belong(clusterId)
-  yield* Effect.logWarning(`${damage} This node asks the cluster whether the other nodes can refill it.`)
+  yield* Effect.logWarning(`${damage} Checking whether this node can be rebuilt from the other nodes.`)
   const { offset, streams } = yield* awaitConsent(configured, damage)
-  // A node that ran alone before it got peers has none. With the file, an empty node can only join.
+  // A node that ran alone before it got peers has no cluster file. The file makes the emptied node join instead of
+  // bootstrapping a new cluster.
   if (file === undefined) yield* writeClusterFile(directory, { clusterId, voters: [{ node, directoryId }] })
   yield* writeRefillNote(directory, directoryId, { damage, clusterId, offset, streams })
   yield* replaceNodeFile(directory, identity)
   yield* Effect.logWarning(
-    "The other nodes hold all records. This node moves its files aside and joins as an empty disk."
+    "The other nodes have all records. This node is moving its files aside and will rejoin with an empty disk."
   )
 })
 
@@ -71,7 +80,7 @@ const awaitConsent = Effect.fnUntraced(function* (configured: ReadonlyArray<Peer
   const links = yield* Peers
   const startNanos = yield* Clock.monotonicTimeNanos
   const peers = new Map(configured.map((peer) => [peer.node, peer]))
-  /** By term: the controller's time at its first response. */
+  /** The controller's clock at its first response, by term. */
   const firstAskedMs = new Map<number, number>()
   const isConfirmed = ({ control }: RefillResponse): boolean => {
     if (control === null) return false
@@ -104,7 +113,7 @@ const obstacleOf = (controller: RefillResponse, responses: ReadonlyArray<RefillR
         `Node ${source} has not confirmed that its replicas are healthy. Check that it runs this release and can be reached, then start this node again.`
       )
     }
-    // Its metadata may be older than the controller's.
+    // Not final, because the source's metadata may be older than the controller's.
     if (response.obstacle !== null) return waiting(response.obstacle.reason)
   }
   return controller.obstacle

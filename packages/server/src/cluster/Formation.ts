@@ -1,9 +1,10 @@
 /**
- * Which cluster this node belongs to, found out once: from its disk, by beginning one with the configured voters, or by joining one
- * that exists (`core/raft/Bootstrap` decides).
+ * Cluster bootstrap: determines, once, which cluster this node belongs to. The node reads the cluster id from its disk,
+ * creates a cluster with the configured voters, or joins an existing cluster (`core/raft/Bootstrap` decides).
  *
- * The layer completes when that is known. A new node waits for the voters that have not answered yet, and says so. A cluster begins only
- * among nodes that were all told of the same ones: who was told of others waits until there is one to join.
+ * The layer completes when the cluster is known. A new node waits for the voters that have not responded yet, and logs
+ * which ones they are. Nodes create a cluster together only if they all have the same voter list. A node with a
+ * different list waits until there is a cluster to join.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { makeUuid, uuidToBytes } from "@chronik-effect/core/base/Uuid.ts"
@@ -26,12 +27,15 @@ import {
   writeClusterFile
 } from "./ClusterFile.ts"
 
-/** What this node tells its peers of itself; filled in as it learns it. */
+/** The identity that this node presents to its peers. Fields are filled in as they become known. */
 export class SelfIdentity extends Context.Service<
   SelfIdentity,
   { current: PeerIdentity; readonly incarnation: number }
 >()("chronik/SelfIdentity") {
-  /** `voters`: node ids of the configuration. With a configured `clusterId`, the handshake rejects nodes that have another one. */
+  /**
+   * `voters` are the configured node ids. If `clusterId` is configured, the handshake rejects nodes with a different
+   * cluster id.
+   */
   static readonly layer = (
     voters: ReadonlyArray<number>,
     clusterId?: string
@@ -53,11 +57,11 @@ export class Formation extends Context.Service<
   {
     readonly self: Member
     readonly clusterId: string
-    /** What the node begins the metadata log with; empty where the log alone says who votes. */
+    /** The initial configuration of the metadata log. Empty if only the log itself defines the voters. */
     readonly bootstrap: Configuration
   }
 >()("chronik/Formation") {
-  /** `voters`: node ids of the configuration. */
+  /** `voters` are the configured node ids. */
   static readonly layer = (options: {
     readonly directory: string
     readonly voters: ReadonlyArray<number>
@@ -68,18 +72,23 @@ export class Formation extends Context.Service<
   > => Layer.effect(Formation, make(options))
 }
 
-/** An empty node that knows of nobody else would begin a second cluster under the address of a member of the first. */
+/**
+ * An empty node without configured peers was about to create a second cluster at the address of a member of an existing
+ * cluster.
+ */
 export class NodeMissed extends Data.TaggedError("NodeMissed")<{ readonly node: number; readonly by: number }> {
   override get message() {
-    return `Node ${this.by} of a running cluster looks for node ${this.node} here, and with an empty data directory this node would begin another cluster. To join, add --peer ${this.by}@HOST:PORT; to begin anew, stop the old cluster's nodes first.`
+    return `Node ${this.by} of a running cluster expects node ${this.node} at this address, but with an empty data ` + `directory this node would create a second cluster. To join, add --peer ${this.by}@HOST:PORT. To create a ` + "new cluster, stop the old cluster's nodes first."
   }
 }
 
 const PATIENCE_MS = 2_000
-/** Who misses a node tries to reach it again within a second. */
+/**
+ * How long to listen for an existing cluster. Its nodes try to reconnect to a missing peer at least once per second.
+ */
 const MISSED_MS = 1_250
 
-/** The same on every node that begins with the same disks. */
+/** Derives the cluster id from the voters' directory ids, so that every founder computes the same id. */
 const clusterIdOf = (voters: ReadonlyArray<Member>): string => {
   const mixed = new Uint8Array(16)
   const one = new Uint8Array(16)
@@ -107,10 +116,10 @@ const make = Effect.fnUntraced(function* (options: {
     links.belong(clusterId)
     return Effect.succeed(Formation.of({ self, clusterId, bootstrap: { voters, learners: [] } }))
   }
-  // A directory that has replaced a damaged one is no founder.
+  // A directory that has replaced a damaged one is not a founder.
   const isFounder = file?.voters.some(({ directoryId }) => directoryId === self.directoryId)
   if (file !== undefined) return yield* belong(file.clusterId, isFounder ? file.voters : [])
-  // It has run on its own until now, and is the first of a cluster that others may join.
+  // The node has run alone until now. It becomes the first member of a cluster that other nodes may join.
   if (!identity.fresh && (yield* holdsMetadata)) return yield* belong(identity.clusterId, [self])
   if (options.voters.every((node) => node === self.node)) yield* refuseIfMissed(self.node)
   const found = yield* search(self, options.voters, configured)
@@ -126,7 +135,10 @@ const holdsMetadata = Effect.map(Wal, (wal) => {
   return holds
 })
 
-/** The first node of a cluster that has grown was never told of the others: only they can say that there is one. */
+/**
+ * Fails if a member of an existing cluster connects. The first node of a cluster that grew later has no configured
+ * peers, so after it loses its disk only their connections reveal that the cluster exists.
+ */
 const refuseIfMissed = Effect.fnUntraced(function* (node: number) {
   const peers = yield* PeerSwitch
   const missed = yield* Deferred.make<never, NodeMissed>()
@@ -139,7 +151,10 @@ const refuseIfMissed = Effect.fnUntraced(function* (node: number) {
   yield* Effect.timeoutOption(Deferred.await(missed), MISSED_MS)
 })
 
-/** Asks until there is an answer: a majority of the voters is not enough (rule 18). */
+/**
+ * Queries the peers until it can create or join a cluster. Responses from a majority of the voters are not enough to
+ * create one (rule 18).
+ */
 const search = Effect.fnUntraced(function* (self: Member, configuredVoters: ReadonlyArray<number>, ownId?: string) {
   const peers = yield* PeerSwitch
   const links = yield* Peers
@@ -153,7 +168,7 @@ const search = Effect.fnUntraced(function* (self: Member, configuredVoters: Read
     const decision = decideBootstrap({ self, empty: true, configuredVoters, answers, explicit: false })
     if (decision._tag === "Bootstrap") {
       const { voters } = decision.configuration
-      // An id that is configured on one founder holds for all of them.
+      // A cluster id that is configured on one founder applies to all of them.
       const ofOther = heard.find((peer) => configuredVoters.includes(peer.node) && peer.clusterId !== null)?.clusterId
       return { clusterId: ownId ?? ofOther ?? clusterIdOf(voters), voters }
     }
@@ -170,18 +185,18 @@ const search = Effect.fnUntraced(function* (self: Member, configuredVoters: Read
   }
 })
 
-/** It is empty, and yet no founder of this node's cluster: each would begin one of its own. */
+/** Whether the peer is empty but has a different voter list, so that the two nodes would create separate clusters. */
 const beginsAnother = ({ founders }: PeerIdentity, voters: ReadonlyArray<number>): boolean =>
   founders !== undefined &&
   !(founders.every((node) => voters.includes(node)) && voters.every((node) => founders.includes(node)))
 
 const waitsFor = (missing: ReadonlyArray<number>, apart: PeerIdentity | undefined): string => {
   if (apart !== undefined) {
-    return `Node ${apart.node} begins a cluster of the nodes ${apart.founders?.join(", ")}, and this node waits to join it. Nodes that are to begin one together need the same --peer list.`
+    return `Node ${apart.node} is creating a cluster of nodes ${apart.founders?.join(", ")}, and this node is waiting ` + "to join it. To create a cluster together, nodes need the same --peer list."
   }
   return missing.length === 0
-    ? "This node waits for a cluster that takes it in."
-    : `A new cluster begins when all of its nodes have answered; still missing: ${missing.join(", ")}.`
+    ? "Waiting to be added to a cluster."
+    : `A new cluster starts when all of its nodes have responded. Still waiting for: ${missing.join(", ")}.`
 }
 
 const answerOf = ({ directoryId, holdsMetadata: holds }: PeerIdentity): BootstrapAnswer => ({

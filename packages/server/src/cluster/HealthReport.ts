@@ -18,7 +18,7 @@ const VOTERS_CHANGING: Problem = {
     "The voters of the metadata log are changing, so the cluster may not tolerate a failure yet. Wait until the new voters have caught up."
 }
 
-/** Only the leader of the metadata log has the current voters. */
+/** Whether a voter change is pending. Only the leader of the metadata log knows the current voters. */
 const areVotersChanging = (log: SharedLog, image: MetadataImage, nodeId: number): boolean => {
   const leader = log.leader()
   if (leader?.node !== nodeId) return false

@@ -1,4 +1,4 @@
-/** A node serves only once its cluster has registered it. Where that takes long, the log says what it waits for, once. */
+/** Logs the reason for a slow startup, once. A node serves clients only after its cluster has registered it. */
 import { Effect } from "effect"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
@@ -9,7 +9,7 @@ const PATIENCE_MS = 4_000
 
 const named = (nodes: ReadonlyArray<number>): string => `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}`
 
-/** Completes as `registered` does. */
+/** Waits for `registered`, and logs the reason if that takes long. */
 export const explainLongStart = Effect.fnUntraced(function* (
   { nodeId, peers = [] }: NodeConfigShape,
   registered: Effect.Effect<void>
@@ -22,10 +22,10 @@ export const explainLongStart = Effect.fnUntraced(function* (
   const away = others.filter((node) => !isConnected(node))
   if (oneWay.length > 0) {
     yield* Effect.logWarning(
-      `This node reaches ${named(oneWay)}, but is not reached from there, and does not serve. If its address has changed, restart every node whose --peer names the old one with the new one.`
+      `This node can connect to ${named(oneWay)} but receives no connection in return, so it cannot serve ` + "clients. If this node's address has changed, update --peer on every node that lists the old address, " + "and restart those nodes."
     )
   } else if (away.length > 0) {
-    yield* Effect.logInfo(`This node serves when a majority of the voters is there; still missing: ${named(away)}.`)
+    yield* Effect.logInfo(`This node will serve clients when a majority of the voters is up. Still waiting for ${named(away)}.`)
   }
   yield* registered
 })

@@ -1,6 +1,8 @@
 /**
- * Watches the messages of the metadata log for signs that a data directory was restored from a snapshot: this node's own (`Raft.forgotten`),
- * which the leader repairs, or another node's (`core/node/KnownHistory`), which ends this node before anything is overwritten.
+ * Detects a data directory that was restored from a snapshot, by watching the messages of the metadata log.
+ *
+ * If it is this node's directory (`Raft.forgotten`), the leader repairs the log. If it is another node's directory
+ * (`core/node/KnownHistory`), this node exits before anything is overwritten.
  */
 import { KnownHistory } from "@chronik-effect/core/node/KnownHistory.ts"
 import type { Message } from "@chronik-effect/core/raft/Message.ts"
@@ -17,11 +19,13 @@ export class HistoryForked extends Data.TaggedError("HistoryForked")<{ readonly 
 export class LostHistory extends Context.Service<
   LostHistory,
   {
-    /** Hands a peer's message to the metadata log, unless it contradicts what this node knows to be committed. */
+    /** Passes a peer's message to the metadata log, unless it contradicts what this node knows to be committed. */
     readonly step: (message: Message) => void
-    /** The partition logs are read. Messages that would replace entries are dropped until then. */
+    /**
+     * Signals that the partition logs have been loaded. Until then, messages that would replace entries are dropped.
+     */
     readonly logsRead: (latestEpoch: (stream: number) => number) => void
-    /** Completes when the node must end. */
+    /** Completes when the histories have diverged and the node must exit. */
     readonly forked: Effect.Effect<HistoryForked>
   }
 >()("chronik/LostHistory") {
@@ -37,11 +41,12 @@ const WENT_BACK =
 const make = Effect.fnUntraced(function* () {
   const { shared, image } = yield* MetadataStore
   const { dataDir, durability } = yield* NodeConfig
-  if (shared === undefined) return yield* Effect.die("the metadata log of a cluster is shared")
+  if (shared === undefined) return yield* Effect.die("a cluster node must have a shared metadata log")
   const { log } = shared
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const forked = Deferred.makeUnsafe<HistoryForked>()
-  // Without fsync a power cut keeps any part of the last writes, so a partition log proves nothing about the metadata log.
+  // Without fsync, any subset of the last writes may survive a power failure, so a partition log proves nothing about
+  // the metadata log.
   const isProof = durability === "durable"
   let epochOf: ((stream: number) => number) | undefined = isProof ? undefined : () => -1
   const history = new KnownHistory({ ...log, image, latestEpoch: () => epochOf })

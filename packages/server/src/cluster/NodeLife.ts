@@ -1,8 +1,9 @@
 /**
- * The life of a node in a cluster: it registers, reports, promises, and is the controller while it leads the metadata log.
+ * The broker lifecycle in a cluster: the node registers, sends replica reports and fencing promises, and acts as the
+ * controller while it leads the metadata log.
  *
- * The shell of `core/node/ControlDesk`: it hands in what comes (messages, applied metadata, reports of the replicas, time) and lets
- * the desk carry what follows. It decides nothing.
+ * This module is the I/O shell around `core/node/ControlDesk`. It feeds the driver with messages, applied metadata,
+ * replica reports and time, and makes no decisions itself.
  */
 
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -40,17 +41,20 @@ import { followOwnDisk } from "./SickNode.ts"
 export class NodeLife extends Context.Service<
   NodeLife,
   {
-    /** Completes when the cluster knows this start of the node, and everything before that is applied here. */
+    /** Completes when the cluster has registered this incarnation and this node has applied all earlier metadata. */
     readonly registered: Effect.Effect<void>
     /**
-     * Lets the leaderships of this node move away, for a stop in order; at most `timeoutMs`. What could not move is elected anew when
-     * the node is gone.
+     * Transfers this node's leaderships for a graceful shutdown, waiting at most `timeoutMs`. The remaining partitions
+     * elect new leaders after the node has stopped.
      */
     readonly leave: (timeoutMs: number) => Effect.Effect<void>
     readonly order: (order: OperatorOrder) => Effect.Effect<ErrorCode>
-    /** Completes when the cluster does not take this process: it must end, and never begin again from this directory. */
+    /**
+     * Completes when the cluster rejects this process. The node must then exit and never start from this directory
+     * again.
+     */
     readonly refused: Effect.Effect<void>
-    /** Completes when an operator has removed this node from the cluster, and nothing depends on it any more. */
+    /** Completes when an operator has removed this node from the cluster and nothing depends on it anymore. */
     readonly removed: Effect.Effect<void>
   }
 >()("chronik/NodeLife") {
@@ -73,15 +77,22 @@ export class NodeLife extends Context.Service<
   )
 }
 
-/** How long a new topic's leaders are waited for; after that clients find out for themselves, as with Kafka. */
+/**
+ * How long to wait for a new topic's leaders to start serving. After that, clients retry on their own, as with Kafka.
+ */
 const SERVING_MS = 2_000
-/** A node whose connection broke connects again at once, if it lives: so long it has until its next heartbeat. */
+/**
+ * How long a node has to send its next heartbeat after its connection breaks. A node that is up reconnects immediately.
+ */
 const DISCONNECTED_MS_MAX = 300
-/** How long a promise waits for the metadata that it refers to. */
+/** How long a fencing promise waits for the metadata that it refers to. */
 const PROMISE_WAIT_MS = 200
-/** So long after the desk found work in a round of the event loop, further work waits for the next round. */
+/** The driver's time budget per event-loop iteration. Further work waits for the next iteration. */
 const ROUND_MS = 5
-/** An entry that changes more partitions, a fence, is work enough for its round. */
+/**
+ * An entry that changes more partitions than this, such as fencing a node, uses up the budget of its event-loop
+ * iteration.
+ */
 const CHANGES_A_ROUND_MAX = 1_000
 
 const NO_CONTROLLER: Problem = {
@@ -92,7 +103,7 @@ const NO_CONTROLLER: Problem = {
 const STALE_METADATA: Problem = {
   kind: "no-controller",
   message:
-    "This node cannot follow the controller until its disk takes writes again, so it sends clients to other nodes."
+    "This node cannot follow the controller until its disk accepts writes again, so it directs clients to " + "other nodes."
 }
 
 interface LifeParts {
@@ -105,7 +116,10 @@ interface LifeParts {
   readonly acquaintance: Acquaintance
 }
 
-/** What the desk asks of a replica is carried out in this round, also of one that nobody writes to. */
+/**
+ * Adapts the replicas for the driver. Each request wakes replication, so that even an idle replica handles it in this
+ * event-loop iteration.
+ */
 const replicasOf = (replication: Replication): DeskPorts["replicas"] => {
   const { hosting } = replication
   return {
@@ -126,7 +140,7 @@ const replicasOf = (replication: Replication): DeskPorts["replicas"] => {
   }
 }
 
-/** Carries between the desk and the rest of the node. */
+/** Connects the controller driver to the rest of the node. */
 class Life {
   readonly desk: ControlDesk
   readonly registered = Deferred.makeUnsafe<void>()
@@ -136,10 +150,13 @@ class Life {
   readonly #alarm: Alarm
   #passing = false
   #sitsOut = false
-  /** Infinite until the node has registered; 0 after its first contact with a controller. */
+  /**
+   * When a missing controller starts to count as a problem. Infinite until the node has registered, and 0 after its
+   * first contact with a controller.
+   */
   #contactDueMs = Number.POSITIVE_INFINITY
   readonly #sessionMs: number
-  /** Undefined while the desk has had no work in this round. */
+  /** Undefined while the driver has had no work in this event-loop iteration. */
   #busySinceMs: number | undefined
 
   constructor(parts: LifeParts, broker: BrokerConfig, random: Prng, registration: DeskPorts["registration"]) {
@@ -190,7 +207,7 @@ class Life {
     })
   }
 
-  /** Lets the desk carry what the last input led to. What that leads to at once is carried, too. */
+  /** Lets the driver do the work that the last input caused, including any immediate follow-up work. */
   readonly pass = (): void => {
     if (this.#passing) return
     this.#passing = true
@@ -211,7 +228,10 @@ class Life {
     if (desk.refused) Deferred.doneUnsafe(this.refused, Exit.void)
   }
 
-  /** A node that is starting or stopping is expected to be out of contact for a moment. */
+  /**
+   * Reports or clears the problem of a missing controller. A node that is starting or stopping is expected to be out of
+   * contact briefly.
+   */
   #reportContact(): void {
     const { desk } = this
     const { health, host } = this.#parts
@@ -223,7 +243,10 @@ class Life {
     else if (!desk.wantsToStop && host.nowMs() >= this.#contactDueMs) health.report(NO_CONTROLLER)
   }
 
-  /** Each input pumps a slice, and each slice brings inputs: without a bound a large fail-over would be one turn of the loop. */
+  /**
+   * Runs one slice of the driver's work, within the time budget. Each slice causes inputs that trigger the next slice,
+   * so without a budget a large failover would block the event loop.
+   */
   #pump(): void {
     const { host, shared } = this.#parts
     const nowMs = host.nowMs()
@@ -238,7 +261,10 @@ class Life {
     })
   }
 
-  /** Two steps: the first one only ends the round in which the sockets are being read. */
+  /**
+   * Pauses the driver for one iteration. This takes two steps, because the first only ends the iteration that is
+   * currently reading the sockets.
+   */
   #sitOut(): void {
     this.#sitsOut = true
     nextRound(() =>
@@ -249,7 +275,10 @@ class Life {
     )
   }
 
-  /** Everybody has a full session, but for those who are known to be away: whose end made this node the controller is one of them. */
+  /**
+   * Starts a term as controller. Every node gets a full session, except nodes that are known to be down, such as the
+   * leader whose failure caused the election.
+   */
   #beginTerm(image: MetadataImage): void {
     const { host, shared, peers } = this.#parts
     this.desk.termOpened(image)
@@ -261,7 +290,7 @@ class Life {
     }
   }
 
-  /** From now on it hears of everything. Returns the function that ends it. */
+  /** Subscribes the driver to all of its inputs. Returns a function that unsubscribes. */
   listen(incoming: PeerSwitch["Service"]): () => void {
     const { desk, pass } = this
     const { metadata, shared, replication, peers, acquaintance } = this.#parts
@@ -315,7 +344,7 @@ const make = Effect.fnUntraced(function* () {
   const peers = yield* Peers
   const { broker } = yield* NodeConfig
   const { shared } = metadata
-  if (shared === undefined || replication === undefined) return yield* Effect.die("a cluster needs its shared layers")
+  if (shared === undefined || replication === undefined) return yield* Effect.die("a cluster node must have a shared metadata log and replication")
   const random = new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))
   const { acquaintance, removed } = yield* makeParticipants(shared)
   const { own } = acquaintance
@@ -358,7 +387,10 @@ const make = Effect.fnUntraced(function* () {
   })
 })
 
-/** A voter that leads at once spares the others an election timeout: who is there, and has most of the log. */
+/**
+ * Transfers leadership of the metadata log to the connected voter with the longest log, which saves the other voters an
+ * election timeout.
+ */
 const handLogOver = (life: LifeParts, { endOffsetOf, configuration }: QuorumState): void => {
   const { host, shared, peers } = life
   if (!shared.log.leads()) return

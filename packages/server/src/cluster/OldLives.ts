@@ -1,10 +1,12 @@
 /**
- * Nodes that were started from an old copy of their disk (rule 18). Such a one has forgotten what it has promised and acknowledged, so
- * nothing that it says about the metadata log may count: not a vote, not an entry. Its registration is refused as soon as somebody leads,
- * and it ends; this is for the time until then.
+ * Fences stale incarnations: nodes that were started from an old copy of their disk (rule 18).
  *
- * That a later start has been is known from its registration. One that is in this node's log is proof enough, committed or not, unless it
- * is itself one that is refused.
+ * Such a node has lost its promises and acknowledgments, so none of its metadata log messages may count, neither votes
+ * nor entries. As soon as there is a leader, the node's registration is rejected and it exits. This module covers the
+ * time until then.
+ *
+ * An incarnation is stale if a later one has registered. A registration in this node's log is proof enough, committed
+ * or not, unless that registration would itself be rejected.
  */
 import { decodeCommand, mayRegister } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { isOutdated } from "@chronik-effect/core/metadata/Incarnation.ts"
@@ -17,7 +19,7 @@ interface Life {
   readonly incarnation: number
 }
 
-/** The registration of `life` is refused behind that of `before`. */
+/** Whether the registration of `life` is rejected if it follows the registration of `before`. */
 const isRefused = (life: Life, before: Life | undefined): boolean =>
   before !== undefined && isOutdated(life.incarnation, before.incarnation)
 
@@ -27,7 +29,7 @@ export const makeOldLives = (
 ): ((peer: PeerIdentity) => boolean) => {
   const found = new Map<number, Life>()
   for (const bytes of log.takeFound()) {
-    // Most are something else, and there may be many.
+    // Avoid decoding: there may be many entries, and few are registrations.
     if (!mayRegister(bytes)) continue
     const command = decodeCommand(bytes)
     if (command._tag !== "RegisterNode" || isRefused(command, found.get(command.nodeId))) continue

@@ -1,8 +1,10 @@
 /**
- * Who takes part in the metadata log, and where the other nodes are: the shell of `core/node/Acquaintance` and `core/node/VoterPlan`.
+ * Membership of the metadata log and peer discovery: the I/O shell around `core/node/Acquaintance` and
+ * `core/node/VoterPlan`.
  *
- * Every node keeps connections to all that the metadata names, and knocks where it has none. Whoever leads the log brings its participants
- * to what is wanted, step by step.
+ * Every node keeps connections to all nodes in the metadata, and announces itself to its known peers while it has no
+ * metadata or no leader. The leader of the log changes the voters and learners toward the desired membership, one step
+ * at a time.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Acquaintance } from "@chronik-effect/core/node/Acquaintance.ts"
@@ -20,13 +22,13 @@ import { ClusterHost } from "./ClusterHost.ts"
 
 export interface Participants {
   readonly acquaintance: Acquaintance
-  /** Completes when the controller says that this node was removed. */
+  /** Completes when the controller reports that this node was removed. */
   readonly removed: Effect.Effect<void>
 }
 
-/** Between two looks at who takes part. */
+/** The interval between membership checks. */
 const LOOK_MS = 200
-/** Between two attempts to let another node lead. */
+/** The interval between attempts to transfer leadership. */
 const TRANSFER_MS = 2_000
 
 export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore) {
@@ -71,11 +73,12 @@ export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore
     if (log.isSettledBelow(metadata.image().offset)) {
       const wishOf = (node: number) => voterWish(metadata.image(), node, acquaintance.isConfigured(node))
       let change = nextVoterChange(log.configuration(), present(), wishOf)
-      // While a leadership moves nothing is taken into the log: one that does not get there must leave room for others' changes.
+      // The log accepts no entries during a leadership transfer, so a failing transfer must leave time for other
+      // changes.
       const isTransfer = change?._tag === "TransferLeadership"
       if (isTransfer && host.nowMs() >= mayTransferMs) mayTransferMs = host.nowMs() + TRANSFER_MS
       else if (isTransfer) change = undefined
-      // Refused while another one is under way, or while a learner is behind: the next look asks again.
+      // This is rejected while another change is in progress or a learner is lagging. The next check retries.
       if (change !== undefined) changeLog(shared, change, () => {})
     }
     alarm.set(host.nowMs() + LOOK_MS)
@@ -86,10 +89,10 @@ export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore
 })
 
 const awaited = (node: number): string =>
-  `The cluster does not know node ${node} yet: "chronik-effect cluster add-node ${node}" takes it in.`
+  `Node ${node} is not a member of the cluster yet. To add it, run "chronik-effect cluster add-node ${node}".`
 
 const asksIn = (node: number): string =>
-  `Node ${node} asks to be taken into this cluster: "chronik-effect cluster add-node ${node}" does that.`
+  `Node ${node} wants to join this cluster. To add it, run "chronik-effect cluster add-node ${node}".`
 
 export const changeLog = (shared: SharedStore, order: LogOrder, answer: (errorCode: ErrorCode) => void): void => {
   if (order._tag === "TransferLeadership") {

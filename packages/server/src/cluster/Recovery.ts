@@ -1,9 +1,10 @@
 /**
- * `cluster recover`: turns the data directory of a stopped node into a cluster of one (`core/metadata/SoleSurvivor`).
+ * The `cluster recover` command: turns the data directory of a stopped node into a single-node cluster
+ * (`core/metadata/SoleSurvivor`).
  *
- * It writes one metadata snapshot that lies beyond every entry of the log, and touches neither the WAL nor a partition. The cluster gets
- * a new ID, so that its former members fail the handshake. `cluster.json` is marked first and unmarked last: after a crash in between the
- * node does not start until the command has run again.
+ * It writes one metadata snapshot at an offset beyond every log entry, and touches neither the WAL nor any partition.
+ * The cluster gets a new id, so that its former members fail the handshake. A flag in `cluster.json` is set first and
+ * cleared last, so after a crash in between, the node does not start until the command has run again.
  */
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -33,12 +34,12 @@ export class RecoveryRefused extends Data.TaggedError("RecoveryRefused")<{ reado
 
 export interface RecoveryOptions {
   readonly directory: string
-  /** False: only report. */
+  /** Whether to change the directory. If false, the command only reports what it would do. */
   readonly execute: boolean
   readonly geometry?: Geometry
 }
 
-/** The caller holds the lock of the directory. */
+/** Recovers the directory. The caller must hold the directory lock. */
 export const recover = Effect.fnUntraced(function* (options: RecoveryOptions) {
   const { directory, execute } = options
   const disk = yield* Disk
@@ -47,7 +48,7 @@ export const recover = Effect.fnUntraced(function* (options: RecoveryOptions) {
     return yield* new RecoveryRefused({ message: `${directory} cannot be recovered: ${MOVE_INTERRUPTED}` })
   }
   const self = { node: identity.nodeId, directoryId: identity.directoryId }
-  // A node that ran alone before it got peers has no such file.
+  // A node that ran alone before it got peers has no cluster file.
   const file = (yield* loadClusterFile(directory)) ?? { clusterId: identity.clusterId, voters: [self] }
   const files = SnapshotFile.make(disk, disk.join(directory, "metadata"))
   const { image, members, endOffset, term } = yield* readMetadata(options, files, file)
@@ -73,7 +74,7 @@ export const recover = Effect.fnUntraced(function* (options: RecoveryOptions) {
   return { ...report, clusterId: next.clusterId, outcome: "recovered" } satisfies RecoveryReport
 })
 
-/** Every entry counts: the last ones may have been committed without this node hearing of it. */
+/** Replays the whole metadata log. The last entries may have been committed without this node learning of it. */
 const readMetadata = Effect.fnUntraced(function* (
   { directory, geometry = GEOMETRY }: RecoveryOptions,
   files: SnapshotFile.SnapshotFiles,
@@ -89,7 +90,8 @@ const readMetadata = Effect.fnUntraced(function* (
   const { snapshot, entries } = log.recovered
   const firstIndex = (snapshot?.index ?? 0) + 1
   const base = snapshot === undefined ? emptyImage(clusterId) : decodeSnapshot(snapshot.payload)
-  // The oldest term, because the vote of a later one may still be in the page cache only. No former member compares it.
+  // Use the oldest term, because the vote for a later term may exist only in the page cache. No former member will
+  // compare this term.
   const term = snapshot?.term ?? entries[0]?.term
   if (term === undefined) {
     return yield* new RecoveryRefused({ message: `${directory} holds no metadata, so there is nothing to recover.` })
@@ -104,7 +106,7 @@ const readMetadata = Effect.fnUntraced(function* (
   }
 })
 
-/** On this machine's disk. Fails if a process uses the directory. */
+/** Recovers a directory on the local disk. Fails if another process is using it. */
 export const recoverDirectory = (options: RecoveryOptions) =>
   Effect.gen(function* () {
     const disk = yield* Disk

@@ -1,6 +1,9 @@
 /**
- * How a node with a damaged data directory asks the others whether it may give up its files: one JSON request and one JSON response on a
- * tunnel. It takes no part in the metadata log meanwhile, so a controller that a majority confirms does without it.
+ * The protocol by which a node with a damaged data directory asks the other nodes whether it may discard its files: one
+ * JSON request and one JSON response over a peer tunnel.
+ *
+ * The damaged node does not take part in the metadata log meanwhile, so a controller that is confirmed by a majority
+ * has that majority without it.
  */
 import { planRefill, type RefillPlan } from "@chronik-effect/core/metadata/Refill.ts"
 import { PEER_LISTENER } from "@chronik-effect/core/node/Acquaintance.ts"
@@ -14,17 +17,17 @@ import { ClusterHost } from "./ClusterHost.ts"
 
 export interface RefillResponse extends RefillPlan {
   readonly node: number
-  /** End offset of the metadata from which the plan was made. */
+  /** The end offset of the metadata that the plan is based on. */
   readonly offset: number
-  /** The damaged node's own command line may not name them all. */
+  /** All registered nodes. The damaged node's command line may not list them all. */
   readonly peers: ReadonlyArray<PeerAddress>
-  /** Of the controller, by its own clock; null on other nodes. */
+  /** The controller's state, with times from its own clock. Null on other nodes. */
   readonly control: { readonly term: number; readonly nowMs: number; readonly confirmedMs: number } | null
 }
 
 const RESPONSE_MS = 2_000
 
-/** The request is the ID of the damaged directory. */
+/** Serves rebuild requests. A request consists of the id of the damaged directory. */
 export const serveRefills = Effect.gen(function* () {
   const host = yield* ClusterHost
   const health = yield* NodeHealth
@@ -42,7 +45,7 @@ export const serveRefills = Effect.gen(function* () {
         .map(({ host, port }) => ({ node: nodeId, host, port }))
     )
     const nowMs = host.nowMs()
-    // JSON has no infinite numbers.
+    // Clamp the time, because JSON cannot represent infinity.
     const control = log?.isSettledBelow(image.offset)
       ? { term: log.term(), nowMs, confirmedMs: Math.max(0, Math.min(nowMs, log.confirmedMs())) }
       : null
@@ -57,7 +60,10 @@ export const serveRefills = Effect.gen(function* () {
   })
 })
 
-/** Undefined: the node is down, still starting, or of an older release. */
+/**
+ * Requests a rebuild plan from a node. Returns undefined if the node is down, is still starting, or runs an older
+ * release.
+ */
 export const askAboutRefill = (
   node: number,
   directoryId: string
@@ -74,5 +80,5 @@ export const askAboutRefill = (
   }).pipe(
     Effect.scoped,
     Effect.timeout(RESPONSE_MS),
-    Effect.catch((error) => Effect.as(Effect.logDebug(`Node ${node} did not respond about a refill`, error), undefined))
+    Effect.catch((error) => Effect.as(Effect.logDebug(`Node ${node} did not respond to a rebuild request`, error), undefined))
   )

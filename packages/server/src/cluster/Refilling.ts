@@ -1,7 +1,9 @@
 /**
- * A node that is being refilled after damage: it reports `directory-damaged`, and deletes its old files once every replica counts again.
+ * Tracks the rebuild of a node after its data directory was damaged. The node reports `directory-damaged`, and deletes
+ * its old files once all of its replicas count toward their quorums again.
  *
- * `refill.<old directory ID>.json` says what it waits for. Old files without such a note are never deleted.
+ * The note `refill.<old directory id>.json` lists the logs to wait for. Old files without such a note are never
+ * deleted.
  */
 import { refillState } from "@chronik-effect/core/metadata/Refill.ts"
 import { Effect, Queue, Schema } from "effect"
@@ -23,7 +25,7 @@ type RefillNote = typeof RefillNote.Type
 const NOTE = /^refill\.(.+)\.json$/
 const noteName = (directoryId: string): string => `refill.${directoryId}.json`
 
-/** Durable when it completes. */
+/** Writes the note durably. */
 export const writeRefillNote = (
   directory: string,
   directoryId: string,
@@ -35,24 +37,27 @@ export const writeRefillNote = (
     )
   )
 
-/** Once the node is registered: before that, its metadata may be older than the notes. */
+/**
+ * Tracks every rebuild that has a note. Call it after the node has registered, because until then its metadata may be
+ * older than the notes.
+ */
 export const followRefills = Effect.fnUntraced(function* (directory: string) {
   const disk = yield* Disk
   const health = yield* NodeHealth
   const { directoryId } = yield* NodeIdentity
   const names = yield* attemptDisk(() => disk.list(directory))
-  // A note with the current ID is from a start that crashed before it gave up the directory.
+  // A note with the current id comes from a startup that crashed before it replaced the directory.
   const oldIds = names.flatMap((name) => NOTE.exec(name)?.[1] ?? []).filter((id) => id !== directoryId)
   if (oldIds.length === 0) return
   const each = oldIds.map((id) =>
     Effect.catch(followRefill(directory, id), ({ message }) =>
       Effect.logWarning(
-        `Cannot clean up after the refill. ${message} When the cluster is healthy, delete ${filesOf(disk, directory, id)} and ${noteName(id)}.`
+        `Cannot clean up after the rebuild. ${message} When the cluster is healthy, delete ` + `${filesOf(disk, directory, id)} and ${noteName(id)}.`
       )
     )
   )
   yield* supervise(
-    { name: "refill", part: "log", waits: { queue: "a change of the metadata" }, restart: "never" },
+    { name: "refill", part: "log", waits: { queue: "a metadata change" }, restart: "never" },
     Effect.andThen(
       Effect.all(each, { concurrency: "unbounded" }),
       Effect.sync(() => health.clear({ kind: "directory-damaged" }))
@@ -70,7 +75,7 @@ const followRefill = Effect.fnUntraced(function* (directory: string, oldId: stri
   const text = new TextDecoder().decode(yield* attemptDisk(() => readWhole(disk, path)))
   const note = yield* Schema.decodeUnknownEffect(Schema.fromJsonString(RefillNote))(text)
   const files = filesOf(disk, directory, oldId)
-  const message = `${note.damage} The node is being refilled from the other nodes. Its old files stay in ${files} until every replica is copied.`
+  const message = `${note.damage} The node is being rebuilt from the other nodes. Its old files stay in ${files} until every ` + "replica is copied."
   health.report({ kind: "directory-damaged", message })
   const kept = (yield* awaitEnd(note)) === "whole" ? yield* deleteDamaged(directory, oldId) : [files]
   yield* attemptDisk(() => {
@@ -86,7 +91,7 @@ const followRefill = Effect.fnUntraced(function* (directory: string, oldId: stri
 const awaitEnd = Effect.fnUntraced(function* (note: RefillNote) {
   const metadata = yield* MetadataStore
   const { nodeId: node, directoryId } = yield* NodeIdentity
-  // `cluster recover` has given up the nodes that the copies were to come from.
+  // `cluster recover` has removed the nodes that the replicas were to be copied from.
   if (metadata.image().clusterId !== note.clusterId) return "source-lost"
   const changes = yield* Queue.sliding<void>(1)
   yield* Effect.acquireRelease(

@@ -1,4 +1,7 @@
-/** While this node's disk is full or stalled: tells the controller, and hands the metadata log to a healthy voter. */
+/**
+ * Reacts when this node's disk is full or stalled: notifies the controller, and transfers leadership of the metadata
+ * log to a healthy voter.
+ */
 import { majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
 import { type DiskProblem, isSick } from "@chronik-effect/core/metadata/SickNodes.ts"
 import { WRITE_PROBLEMS } from "@chronik-effect/core/node/Problem.ts"
@@ -12,7 +15,7 @@ import { Wal } from "../storage/wal/Wal.ts"
 import { ClusterHost } from "./ClusterHost.ts"
 
 const CHECK_MS = 200
-/** The log takes no entries during a transfer, so a failed one is not repeated at once. */
+/** The log accepts no entries during a transfer, so a failed transfer is not retried immediately. */
 const RETRY_MS = 1_500
 
 export const followOwnDisk = Effect.fnUntraced(function* (
@@ -24,7 +27,10 @@ export const followOwnDisk = Effect.fnUntraced(function* (
   const peers = yield* Peers
   const { image } = yield* MetadataStore
   const { quorum } = yield* MetadataLog
-  /** End of this leader's log at the last check. A voter that lacks it by now may be sick too, even if the metadata cannot say so. */
+  /**
+   * The end of this leader's log at the last check. A voter that has not reached it by now may be unhealthy too, even
+   * if the metadata does not show that.
+   */
   let earlierEnd = Number.POSITIVE_INFINITY
   let attempts = 0
 

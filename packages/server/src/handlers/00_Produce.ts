@@ -1,21 +1,24 @@
 /**
- * Produce (key 0): record batches into partitions.
+ * Produce (key 0): appends record batches to partitions.
  *
- * Decode, check each batch's header and CRC while it lies cache-hot in the receive slab, put it into its partition's
- * mailbox, and answer when every partition has said what became of it. Everything but the partition's own work happens
- * synchronously in the socket's callback, so produces of one connection enter the mailboxes in the order of the wire.
+ * The handler decodes the request, checks each batch's header and CRC while the batch is still cache-hot in the receive
+ * slab, and puts the batch into its partition's mailbox. It responds when every partition has reported a result.
+ * Everything except the partition's own work runs synchronously in the socket callback, so the batches of one
+ * connection enter the mailboxes in wire order.
  *
- * A batch that would take too long to look through goes to the codec thread. What the request has behind it waits for it, and so
- * do the connection's next requests: Kafka handles one at a time, so its clients count on their order. Only then does the
- * request's timeout begin.
+ * A batch that would take too long to validate goes to the codec thread. The rest of the request waits for it, and so
+ * do the connection's next requests: Kafka handles one request at a time, and clients rely on that order. The request's
+ * timeout starts only after this wait.
  *
- * One `PendingProduce` a request is the waiter of all its appends, the holder of the frame's bytes until they are copied,
- * and the one exit: `#answer` runs once, by the last partition or by the timeout, for every value of acks.
+ * Each request has one `PendingProduce`. It waits for all appends and retains the frame's bytes until they are copied.
+ * It is also the only exit: `#answer` runs once, triggered by the last partition or by the timeout, whatever the value
+ * of acks.
  *
- * acks=0 has no answer; where such a request fails the connection is closed, as Kafka does.
+ * A request with acks=0 gets no response. If it fails, the connection is closed, as in Kafka.
  *
- * **Quotas** a request counts with all its bytes when it comes, whatever becomes of it. In every version it is answered as soon
- * as it is done, and tells for how long the connection is not read (KIP-219); before version 6 clients do not heed that.
+ * **Quotas:** all bytes of a request count on arrival, whatever the result. In every version the response is sent as
+ * soon as it is ready, and states how long the connection will be muted (KIP-219). Clients ignore that time before
+ * version 6.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { SEQUENCE_OF_ENDED_TRANSACTION, TOO_MANY_PRODUCERS } from "@chronik-effect/core/log/ProducerState.ts"
@@ -79,16 +82,16 @@ interface Services {
   readonly access: RecordAccess | undefined
 }
 
-/** KIP-890. */
+/** The first version that supports TRANSACTION_ABORTABLE (KIP-890). */
 const ABORTABLE_FROM = 11
 const JOINS_FROM = 12
-/** KIP-951. */
+/** The first version whose errors include the current leader (KIP-951). */
 const LEADERS_FROM = 10
 
-/** In `baseOffset` of an answer whose append is still under way. */
+/** The `baseOffset` of a partition response whose append is still in progress. */
 const PENDING = -2
 
-/** All fields from the start: one hidden class for every answer. */
+/** Creates a partition response with all fields set, so that all responses share one hidden class. */
 const unanswered = (index: number): PartitionAnswer => ({
   index,
   errorCode: ErrorCode.NONE,
@@ -99,7 +102,7 @@ const unanswered = (index: number): PartitionAnswer => ({
   errorMessage: null
 })
 
-/** Kafka tells where the log starts with every refusal but these. */
+/** Kafka returns the log start offset with every error except these. */
 const WITHOUT_LOG_START: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.CORRUPT_MESSAGE,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -111,16 +114,16 @@ const WITHOUT_LOG_START: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.REQUEST_TIMED_OUT
 ])
 
-/** What a refusal by the transaction's coordinator says. */
+/** The messages for failed transaction verifications. */
 const NOT_ENROLLED: ReadonlyMap<ErrorCode, string> = new Map([
-  [ErrorCode.INVALID_TXN_STATE, "The partition does not take part in the producer's transaction."],
+  [ErrorCode.INVALID_TXN_STATE, "The partition was not added to the producer's transaction."],
   [
     ErrorCode.NOT_ENOUGH_REPLICAS,
-    "The transaction's coordinator cannot say at this moment whether the partition takes part. Send the records again."
+    "The transaction coordinator cannot currently verify that the partition was added to the transaction. Send " + "the records again."
   ]
 ])
 
-/** A batch whose turn has not come. */
+/** A batch that waits for an earlier batch to be processed. */
 interface Arrived {
   readonly partition: Partition
   readonly records: Uint8Array | null
@@ -136,10 +139,10 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
   readonly #transactionalId: string | null
   readonly #timeoutMs: number
   #nowMillis = 0
-  /** Behind a batch that is looked through elsewhere, in their order; undefined as long as there was none. */
+  /** The batches queued behind a suspended batch, in order. Undefined if the request was never suspended. */
   #arrived: Array<Arrived> | undefined
   #arrivedTaken = 0
-  /** Of a transaction: what the coordinator said of the partitions where it begins. */
+  /** The coordinator's verification result for each partition in which this request starts the transaction. */
   #enrolled: ReadonlyMap<Partition, Enrolled> | undefined
   #suspended = false
   #topics: ReadonlyArray<TopicAnswer & { readonly partitionResponses: ReadonlyArray<PartitionAnswer> }> = []
@@ -149,9 +152,9 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
   #failed: ErrorCode = ErrorCode.NONE
   #ledElsewhere = false
   #throttleMs = 0
-  /** The one that was done last. */
+  /** The append that completed last. */
   #last: Append | undefined
-  /** What its sender may not write; undefined: all of it may be. */
+  /** Returns the error for a topic that the client may not write. Undefined if it may write all topics. */
   #refusal: Refusal | undefined
 
   constructor(services: Services, request: Request, body: ProduceRequest) {
@@ -162,7 +165,10 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     this.#timeoutMs = Math.max(0, body.timeoutMs)
   }
 
-  /** A topic that is not known here may have been made a moment ago, on another node. */
+  /**
+   * Starts the request, after catching up with the metadata if a topic is unknown: another node may have just created
+   * it.
+   */
   begin(body: ProduceRequest): void {
     const { catchUp } = this.#services
     if (catchUp === undefined || !this.#misses(body)) return this.start(body)
@@ -205,7 +211,10 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     if (this.#arrived === undefined) this.#allTaken()
   }
 
-  /** A transaction's first batch in a partition waits until the coordinator knows of it; what is behind it waits, too. */
+  /**
+   * Verifies the transaction. Its first batch in a partition, and everything behind that batch, waits for the
+   * coordinator's response.
+   */
   #enrol(transactionalId: string, body: ProduceRequest): void {
     const begins: Array<Partition> = []
     let producer: ProducerIdentity | undefined
@@ -216,7 +225,8 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
         const id = producerId(records, 0)
         const epoch = producerEpoch(records, 0)
         producer ??= { producerId: id, producerEpoch: epoch }
-        // The coordinator verifies one id and epoch. Its marker would not end a transaction that began with another.
+        // The coordinator verifies one producer id and epoch. Its marker would not end a transaction that started with
+        // a different pair.
         if (producer.producerId !== id || producer.producerEpoch !== epoch) return this.#rejectMixedProducers()
         const partition = this.#find(name, topicId, index)
         if (typeof partition !== "number" && !partition.transactions.hasBegun(id, epoch)) begins.push(partition)
@@ -231,7 +241,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
       this.#enrolled = new Map(begins.map((partition, i) => [partition, enrolled[i]!]))
       this.#goOn()
     })
-    // Not before all partitions of the request stand in line.
+    // Yield first, so that all batches of the request are queued before the result arrives.
     runFork(Effect.andThen(Effect.yieldNow, told))
   }
 
@@ -244,7 +254,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     }
   }
 
-  /** Every batch is appended or refused; what remains is to wait for the disk. */
+  /** Called when every batch has been appended or rejected. Only the wait for the commit remains. */
   #allTaken(): void {
     if (--this.#outstanding === 0) return this.#answer()
     this.#deadline = this.#services.deadlines.add(this.#timeoutMs, () => this.#timedOut())
@@ -252,7 +262,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
 
   copied(append: Append): void {
     this.#request.release()
-    // In the log's memory is all that acks=0 asks for: no more is told of it.
+    // With acks=0, an append is complete once it is in the log's memory. No further callback follows.
     if (this.#acks === 0 && append.address >= 0) this.appended(append, ErrorCode.NONE)
   }
 
@@ -319,7 +329,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     this.#goOn()
   }
 
-  /** Nothing behind this batch, of this request or of the connection, is looked at until `#goOn`. */
+  /** Pauses the rest of this request, and the connection's later requests, until `#goOn` is called. */
   #suspend(): void {
     this.#suspended = true
     if (this.#arrived !== undefined) return
@@ -361,7 +371,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     partition.append(append)
   }
 
-  /** For a moment: the producer will send it again. */
+  /** Rejects a batch with a retriable error. The producer will send it again. */
   #putOff(
     partition: Partition,
     batch: Uint8Array,
@@ -382,7 +392,10 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     if (this.#acks === 0 && this.#answered) this.#closeUnanswered()
   }
 
-  /** Puts the leaders into the answers that need them. Their addresses are a field of the response. */
+  /**
+   * Adds the current leader to each partition response that needs it. Returns the leaders' endpoints, which are a
+   * top-level response field.
+   */
   #leaders(): Partially<ProduceResponse>["nodeEndpoints"] {
     if (this.#request.apiVersion < LEADERS_FROM) return undefined
     const leaders = new CurrentLeaders(this.#services.image(), this.#request.connection.listener)
@@ -415,7 +428,9 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     this.#answer()
   }
 
-  /** The client of acks=0 waits for nothing; it learns of a failure by the end of its connection. */
+  /**
+   * Finishes a request with acks=0. The client expects no response, so a closed connection is its only sign of failure.
+   */
   #finishUnanswered(): void {
     this.#answered = true
     if (this.#failed !== ErrorCode.NONE) return this.#closeUnanswered()
@@ -423,7 +438,10 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     this.#recordUnanswered()
   }
 
-  /** It is over when all of it is in the log's memory, which may be after its turn. */
+  /**
+   * Records a request with acks=0 once all of its batches are in the log's memory, which may be in a later event-loop
+   * tick.
+   */
   #recordUnanswered(): void {
     if (this.#answered && this.#outstanding === 1) this.#record(monotonicMicros())
   }
@@ -431,7 +449,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
   #closeUnanswered(): void {
     const { clientId, connection } = this.#request
     connection.close(
-      `a produce request with acks=0 of client ${clientId ?? "(unnamed)"} failed with ${errorName(this.#failed)}; closing the connection is the only way to tell`
+      `a produce request with acks=0 from client ${clientId ?? "(unnamed)"} failed with ` + `${errorName(this.#failed)}; closing the connection is the only way to notify the client`
     )
   }
 
@@ -450,7 +468,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
       })
     )
     const { writtenMicros, durableMicros } = proposer.times
-    // With peers their word completes it, not the pass over what is durable here.
+    // In a cluster, the followers' acknowledgments commit the append, not the local pass over durable writes.
     const alone = this.#services.partitions.replication === undefined && proposer.times.committedMicros > 0
     const committedMicros = alone ? proposer.times.committedMicros : monotonicMicros()
     this.#record(committedMicros)
@@ -461,7 +479,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
   #record(doneMicros: number): void {
     const { recorder, measures } = this.#services
     const last = this.#last
-    // Its block is found by the address when somebody asks.
+    // The recorder finds the WAL block by its address later, when the trace is requested.
     recorder.answered(
       this.#request,
       doneMicros,
@@ -510,7 +528,7 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-/** Trouble with a coordinator in words that make a producer send again, without a search for other leaders. */
+/** Maps coordinator errors to errors that make a producer retry without looking for another leader. */
 const inWordsOfProduce = (errorCode: ErrorCode, joins: boolean): ErrorCode => {
   switch (errorCode) {
     case ErrorCode.CONCURRENT_TRANSACTIONS:

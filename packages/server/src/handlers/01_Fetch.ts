@@ -1,20 +1,26 @@
 /**
- * Fetch (key 1): record batches out of partitions.
+ * Fetch (key 1): reads record batches from partitions.
  *
- * A fetch is a pure read of an offset-indexed log up to the high watermark (or the last stable offset). When it has enough,
- * or something to complain about, or no time to wait, it is answered in the socket's callback. Otherwise it parks with one
- * entry in the deadline heap and, for each of its partitions, one mark in the heap of bytes that it waits for: appends that
- * do not give it enough do not look at it (`core/purgatory`). A woken fetch is looked at again at the end of the turn, once,
- * however many of its partitions moved. Other news of a partition (log start, leader, deletion) wake all that are parked.
+ * A fetch reads the log by offset, up to the high watermark or the last stable offset. If it finds enough data or an
+ * error, or may not wait, the handler responds within the socket callback. Otherwise it becomes a delayed fetch, with
+ * one entry in the deadline heap and one byte threshold per partition (`core/purgatory`), so appends that cannot
+ * satisfy it do not wake it. A woken fetch is checked once at the end of the event-loop tick, however many of its
+ * partitions advanced. Any other change to a partition (log start offset, leader, deletion) wakes all of its delayed
+ * fetches.
  *
- * **Limits** as with Kafka `min.bytes` is at most `max.bytes`, so that a fetch never waits for more than it takes. A fetch
- * whose partitions cannot bring `min.bytes` within their own limits waits for its time to end.
- * **Bounds** an answer holds at most `ANSWER_BYTES_MAX`, whatever the client allows, but always one whole batch. At most
- * `COLD_READS_MAX` reads are with the thread pool. In one round of the event loop a limited number of bytes is answered:
- * what is answered is sent, and what nobody takes is given up, before the next answers are made (`AnswerRounds`).
- * **Quotas** who has used up his quota, or would with this answer, gets an empty one at once with the time for which his
- * connection is not read (KIP-219), in every version. A full fetch then has no session, as Kafka's clients expect. Only an
- * answer that could never be within the quota, since its first batch is too large, is given to whoever owes nothing.
+ * **Limits:** as in Kafka, `min.bytes` is capped at `max.bytes`, so a fetch never waits for more than it can return. If
+ * the per-partition limits add up to less than `min.bytes`, the fetch waits until it times out.
+ *
+ * **Bounds:** a response holds at most `ANSWER_BYTES_MAX` bytes, whatever the client allows, but always at least one
+ * whole batch. At most `COLD_READS_MAX` reads run in the thread pool. The response bytes per event-loop iteration are
+ * limited too, so that responses are sent, or dropped if clients do not read them, before more are built
+ * (`AnswerRounds`).
+ *
+ * **Quotas:** if a client has exhausted its quota, or this response would exhaust it, the client immediately gets an
+ * empty response that states how long its connection will be muted (KIP-219). This applies to every version. A
+ * throttled full fetch gets no session, as Kafka's clients expect. There is one exception: if the first batch alone is
+ * too large to ever fit the quota, it is sent to a client that is not currently over its quota.
+ *
  * @see KIP-74 (sizes), KIP-227 (sessions), KIP-320 (epochs), KIP-392 (followers), KIP-516 (topic ids)
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -47,14 +53,19 @@ import type { HotHandler } from "./Handler.ts"
 import { type CatchUp, isMiss, makeCatchUp } from "./Misses.ts"
 import { bodyOf } from "./RequestBody.ts"
 
-/** Kafka's brokers cap an answer at 55 MiB; ours is smaller, since what a slow reader has not taken yet is our memory. */
+/**
+ * Kafka caps a response at 55 MiB. This cap is lower, because a response stays in the broker's memory until a slow
+ * client has read it.
+ */
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024
 const READ_COMMITTED = 1
-/** KIP-392. */
+/** The first version that can fetch from the closest replica (KIP-392). */
 const CLOSEST_FROM = 11
-/** KIP-951. */
+/** The first version whose errors include the current leader (KIP-951). */
 const LEADERS_FROM = 16
-/** As many as there are pooled buffers: a cold read more would wait for the disk with a buffer of its own. */
+/**
+ * Equal to the number of pooled buffers. Any further cold read would need its own buffer while it waits for the disk.
+ */
 const COLD_READS_MAX = BUFFERS_KEPT
 const SESSION_EVICTION_MS = 120_000
 
@@ -90,7 +101,7 @@ class PendingFetch implements Turnable {
   #deadline: Deadline | undefined
   #woken = false
   #parkedMicros = 0
-  /** It had waited enough. */
+  /** When the delayed fetch stopped waiting. */
   #foundMicros = 0
   #answered = false
 
@@ -117,7 +128,10 @@ class PendingFetch implements Turnable {
     else this.#inItsRound(() => this.#begin(maxWaitMs))
   }
 
-  /** It may run far from the connection's callback: a defect must end this connection, not the process. */
+  /**
+   * Runs `look` once the response budget allows it. That may be outside the connection's callback, so a defect is
+   * caught here and closes the connection instead of crashing the process.
+   */
   #inItsRound(look: () => void): void {
     this.#services.rounds.run(() => {
       try {
@@ -131,7 +145,7 @@ class PendingFetch implements Turnable {
   #failed(reason: string): void {
     this.#answered = true
     this.#unpark()
-    this.#request.close(`answering its fetch failed; this is a defect of the broker, please report it: ${reason}`)
+    this.#request.close(`a fetch request failed because of a bug in the broker; please report it: ${reason}`)
   }
 
   #begin(maxWaitMs: number): void {
@@ -147,7 +161,7 @@ class PendingFetch implements Turnable {
     catchUp(() => this.#inItsRound(() => this.#settle(this.#look(), maxWaitMs)))
   }
 
-  /** Answers with what was found, or parks. */
+  /** Responds with the data that was found, or delays the fetch. */
   #settle(looks: ReadonlyArray<Look>, maxWaitMs: number): void {
     if (!this.#request.connection.isOpen) {
       releaseLooks(looks)
@@ -161,26 +175,27 @@ class PendingFetch implements Turnable {
     this.#park(looks, missing)
   }
 
-  /** Waits where `looks` have been, for `missing` more bytes. */
+  /** Waits for `missing` more bytes in the partitions of `looks`. */
   #park(looks: ReadonlyArray<Look>, missing: number): void {
     releaseLooks(looks)
     const wait = this.#wait ?? new ByteWait(() => this.#wake())
     this.#wait = wait
     for (const { partition, target, counts } of looks) {
-      // The first batch comes whole, however small the limit: one byte of it is always worth a look.
+      // The first batch is returned whole however small the limit is, so a single new byte always justifies another
+      // read.
       if (partition !== undefined) wait.at(partition.readable(this.#looking.committedOnly), roomOf(target, counts))
     }
     wait.park(missing)
   }
 
-  /** Called by a partition with news, in the middle of its pass. */
+  /** Called by a partition that has changed, in the middle of processing its mailbox. */
   #wake(): void {
     if (this.#woken || this.#answered) return
     this.#woken = true
     this.#services.turn.add(this)
   }
 
-  /** The connection is gone: nobody waits for the answer. */
+  /** Cancels the fetch because its connection has closed. */
   abandon(): void {
     if (this.#answered) return
     this.#answered = true
@@ -204,13 +219,14 @@ class PendingFetch implements Turnable {
 
   #look(): ReadonlyArray<Look> {
     const looks = lookAll(this.#looking, this.#context.targets, this.#request.maySendAhead)
-    // A span does not outlive this callback, and a cold read does.
+    // A file span is valid only during this callback, but a cold read finishes later. If both occur, read again without
+    // spans.
     if (!looks.some(({ read }) => read?.span) || !looks.some(({ read }) => read?.cold)) return looks
     releaseLooks(looks)
     return lookAll(this.#looking, this.#context.targets)
   }
 
-  /** How many bytes are too few for an answer; nothing when there is a reason to answer without them. */
+  /** Returns how many more bytes the fetch needs. The result is 0 or less if it should respond now. */
   #missing(looks: ReadonlyArray<Look>): number {
     if (looks.length === 0) return 0
     let missing = this.#minBytes
@@ -236,7 +252,7 @@ class PendingFetch implements Turnable {
     runFork(coldReads.withPermits(1)(Effect.suspend(() => this.#respondCold(looks))))
   }
 
-  /** Some of the bytes are not in the page cache, as far as we know: read them in the thread pool. */
+  /** Responds after reading, in the thread pool, the bytes that are probably not in the page cache. */
   #respondCold(looks: ReadonlyArray<Look>): Effect.Effect<void> {
     if (!this.#request.connection.isOpen) {
       releaseLooks(looks)
@@ -277,7 +293,7 @@ class PendingFetch implements Turnable {
     measures.fetched(bytes, this.#parkedMicros === 0 ? 0 : now - this.#parkedMicros)
   }
 
-  /** Nothing for now: the client is to ask again after `pauseMs`. */
+  /** Sends an empty response that tells the client to retry after `pauseMs`. */
   #throttled(pauseMs: number): void {
     const { apiVersion, correlationId } = this.#request
     const { sessionId, incremental } = this.#context
@@ -287,7 +303,7 @@ class PendingFetch implements Turnable {
     this.#request.respond(encodeResponseFrame(FetchApi, apiVersion, correlationId, answer))
   }
 
-  /** How long the client has to pause before it may have what `looks` found. */
+  /** Returns how long the client must be throttled before it may receive the data in `looks`. */
   #pauseMs(looks: ReadonlyArray<Look>): number {
     let bytes = 0
     for (const { read } of looks) bytes += read?.bytes ?? 0
@@ -326,10 +342,10 @@ class PendingFetch implements Turnable {
   }
 }
 
-/** What a partition may still count for: its own limit, less what is there already. */
+/** Returns how many more bytes a partition can contribute: its own limit minus the bytes that are already available. */
 const roomOf = (target: FetchTarget, counts: number): number => Math.max(target.maxBytes, 1) - counts
 
-/** Who is parked, by connection: a connection that goes takes its parked fetches with it. */
+/** The delayed fetches by connection, so that they can be canceled when the connection closes. */
 class ParkedFetches {
   readonly #byConnection = new Map<number, Set<PendingFetch>>()
 
@@ -349,7 +365,7 @@ class ParkedFetches {
   }
 }
 
-/** Kafka's answer to an isolation level that there is not; it has no code of its own for it. */
+/** Returns Kafka's response to an invalid isolation level. Kafka has no specific error code for it. */
 const noSuchIsolation = (body: FetchRequest) => ({
   errorCode: ErrorCode.UNKNOWN_SERVER_ERROR,
   responses: body.topics.map(({ topic, topicId, partitions }) => ({

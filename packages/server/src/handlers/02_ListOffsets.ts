@@ -1,15 +1,21 @@
 /**
- * ListOffsets (key 2): offsets by time, and the two ends of a partition.
+ * ListOffsets (key 2): looks up an offset by timestamp, or the start or end of a partition.
  *
- * Special timestamps: -1 latest (high watermark, or last stable offset for readers of committed records), -2 earliest,
- * -3 the record with the largest timestamp (v7), -4 earliest local (v8), -5 latest tiered (v9) and -6 earliest pending
- * upload (v11), which say "none" since nothing is tiered. A special value that the request's version does not know is
- * UNSUPPORTED_VERSION for that partition, also where there is none. A time finds the first record at or after it, exact to the record; what lies at
- * or beyond the readable end is hidden. Ends carry no timestamp.
+ * A timestamp finds exactly the first record at or after that time. Records at or beyond the readable end are hidden.
+ * The special timestamps are:
+ * - -1: latest (the high watermark, or the last stable offset with read_committed)
+ * - -2: earliest
+ * - -3: the record with the largest timestamp (v7)
+ * - -4: earliest local (v8)
+ * - -5, -6: latest tiered (v9) and earliest pending upload (v11). Both return no offset, because there is no tiered
+ *   storage.
  *
- * Traps: a partition that is named twice is answered once, with INVALID_REQUEST; an isolation level that there is not makes
- * every partition an UNKNOWN_SERVER_ERROR, Kafka's code for it. The start of a log without records belongs to the current
- * leader epoch.
+ * A special timestamp that the request's version does not support gives UNSUPPORTED_VERSION for that partition, even if
+ * the partition does not exist. The start and end offsets are returned without a timestamp.
+ *
+ * Edge cases: a partition that is listed twice gets one response, with INVALID_REQUEST. An invalid isolation level
+ * gives UNKNOWN_SERVER_ERROR for every partition, as in Kafka. The start of an empty log belongs to the current leader
+ * epoch.
  * @see KIP-79, KIP-207, KIP-734
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -34,7 +40,7 @@ const MAX_TIMESTAMP = -3
 const EARLIEST_LOCAL = -4
 const LATEST_TIERED = -5
 const EARLIEST_PENDING_UPLOAD = -6
-/** First version of the request that knows the special timestamp. */
+/** The first request version that supports each special timestamp. */
 const SINCE: ReadonlyMap<number, number> = new Map([
   [LATEST, 0],
   [EARLIEST, 0],
@@ -90,7 +96,7 @@ const inOldWords = (answer: Answer): Answer =>
     ? { ...answer, errorCode: ErrorCode.LEADER_NOT_AVAILABLE }
     : answer
 
-/** The answer has leader epochs from this version on, and they must not be given before. */
+/** The first version whose response has leader epochs. They must not be set in earlier versions. */
 const EPOCH_SINCE = 4
 
 const withoutEpochs = ({ name, partitions }: { name: string; partitions: ReadonlyArray<Answer> }) => ({
@@ -146,7 +152,7 @@ const listOne = (partition: Partition, asked: Asked, committedOnly: boolean): Ef
   const { timestamp } = asked
   const end = committedOnly ? partition.lastStableOffset : partition.highWatermark
   const nothing = found(partition, -1, -1, -1)
-  // KIP-207: a new leader does not know yet how far its predecessors had committed.
+  // A new leader does not yet know how far the previous leaders had committed (KIP-207).
   const notAvailable = refused(asked.partitionIndex, ErrorCode.OFFSET_NOT_AVAILABLE)
   switch (timestamp) {
     case LATEST:
@@ -166,12 +172,12 @@ const listOne = (partition: Partition, asked: Asked, committedOnly: boolean): Ef
   return search.pipe(
     Effect.map((hit) => {
       if (hit !== undefined) return found(partition, hit.offset, hit.timestamp, hit.leaderEpoch)
-      // Whoever is told that there is nothing begins at the end, and leaves out what is committed in a moment.
+      // A client that gets "no offset" starts at the end, and would skip the records that are about to be committed.
       return isKnownWhole ? nothing : notAvailable
     }),
     Effect.catchCause((cause) =>
       Effect.as(
-        Effect.logError(`A search by time in ${partition.topic}-${partition.partition} failed: ${Cause.pretty(cause)}`),
+        Effect.logError(`A timestamp lookup in ${partition.topic}-${partition.partition} failed: ${Cause.pretty(cause)}`),
         refused(asked.partitionIndex, ErrorCode.KAFKA_STORAGE_ERROR)
       )
     )

@@ -1,17 +1,19 @@
 /**
- * Metadata (key 3): brokers, topics, and who leads which partition, all from local memory. A topic that is named and does not
- * exist is created, if broker and client allow it.
+ * Metadata (key 3): returns brokers, topics and partition leaders, all from local memory. A requested topic that does
+ * not exist is created if both the broker and the client allow it.
  *
- * Versions: 0 empty list = all topics, from 1 null = all and empty = none; 4 the client may forbid auto-creation; 6
- * LISTENER_NOT_FOUND where a leader has no listener of the name that the client has come by; 8 authorized
- * operations (of the cluster in 8-10 only); 10 topic ids in answers; 12 topics asked for by id; 13 an error of its own.
+ * Versions: v0 an empty list means all topics; v1 null means all and an empty list means none; v4 the client may forbid
+ * auto-creation; v6 LISTENER_NOT_FOUND if a leader lacks the listener that the client connected through; v8 authorized
+ * operations (for the cluster only in v8 to v10); v10 topic ids in responses; v12 lookup by topic id; v13 top-level
+ * error code.
  *
- * Traps: a topic without a name is INVALID_REQUEST, by itself; Kafka gives up the whole request for it, brokers and all.
+ * Differences from Kafka:
+ * - A topic without a name gets INVALID_REQUEST. Kafka fails the whole request, including the broker list.
+ * - Kafka returns UNKNOWN_TOPIC_OR_PARTITION to the request that auto-creates a topic, and lets the client retry. This
+ *   handler waits up to 2 s for the new partitions to start serving, and returns a retriable error only after that.
  *
- * Unlike Kafka, which answers UNKNOWN_TOPIC_OR_PARTITION to the very request that creates a topic and lets the client try
- * again, the answer waits up to 2 s until the new topic's partitions serve; only when time is up it is Kafka's. Creations of one name
- * that arrive together share one command. A request makes no more partitions than one to CreateTopics may; for the topics beyond
- * them the answer is Kafka's, too, and the client asks again.
+ * Concurrent creations of the same name share one command. A request creates no more partitions than a CreateTopics
+ * request may. Topics beyond that limit get UNKNOWN_TOPIC_OR_PARTITION, and the client retries.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { isInternalTopic, NEW_PARTITIONS_MAX, topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
@@ -43,13 +45,13 @@ import type { Handler, RequestContext } from "./Handler.ts"
 
 type TopicAnswer = MetadataResponse["topics"][number]
 
-/** A topic of the request after it was looked up: what is there, or the error of a name or id. */
+/** The result of looking up a requested topic: the topic, or the error for its name or id. */
 type Found =
   | { readonly topic: TopicImage; readonly serves: boolean }
   | { readonly topic: undefined; readonly name: string | null; readonly topicId: string; readonly errorCode: ErrorCode }
 
 const LISTENER_NOT_FOUND_FROM = 6
-/** Creations of one request that are on their way at once. */
+/** The maximum number of concurrent topic creations per request. */
 const CREATIONS_AT_ONCE = 256
 
 export const make = Effect.gen(function* () {
@@ -78,7 +80,7 @@ export const make = Effect.gen(function* () {
 
   const byId = (topicId: string): Effect.Effect<Found> =>
     Effect.suspend(() => {
-      // Neither a name nor an id, or an id before ids were known.
+      // The entry has neither a name nor an id, or it has an id in a version that does not support lookup by id.
       if (topicId === ZERO_UUID) return Effect.succeed(missing("", ZERO_UUID, ErrorCode.INVALID_REQUEST))
       return Effect.flatMap(
         unlessBehind(() => store.image().topicById(topicId)),
@@ -89,7 +91,7 @@ export const make = Effect.gen(function* () {
 
   const whenServing = (topic: TopicImage): Effect.Effect<Found> =>
     Effect.map(starting.awaitServing(topic.topicId, PROPOSE_TIMEOUT_MS), (serves): Found => {
-      // Partitions may have been added, or the topic deleted, while we waited.
+      // Partitions may have been added, or the topic deleted, during the wait.
       const now = store.image().topicById(topic.topicId)
       return now === undefined
         ? missing(topic.name, ZERO_UUID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
@@ -123,7 +125,10 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-/** Replication rule 24: what is not known here may have been made a moment ago on another node. */
+/**
+ * Wraps a lookup so that a miss is retried with current metadata. Another node may have just created the topic
+ * (replication rule 24).
+ */
 const behindOf =
   (store: MetadataStore["Service"]) =>
   <A>(known: () => A | undefined): Effect.Effect<A | undefined> =>
@@ -154,7 +159,10 @@ const responseTo = (
   }
 }
 
-/** Creates a topic by name once for all who ask at the same time; gives the error code for those who find nothing after it. */
+/**
+ * Returns a function that creates a topic, once for all concurrent callers. Its result is the error code to use if the
+ * topic still does not exist.
+ */
 const makeAutoCreation = Effect.fnUntraced(function* (store: MetadataStore["Service"], audit: Audit | undefined) {
   const scope = yield* Effect.scope
   const creating = new Map<string, Deferred.Deferred<ErrorCode>>()
@@ -172,7 +180,7 @@ const makeAutoCreation = Effect.fnUntraced(function* (store: MetadataStore["Serv
       if (others !== undefined) return Deferred.await(others)
       const done = Deferred.makeUnsafe<ErrorCode>()
       creating.set(name, done)
-      // In a fiber of its own: the client that asked first may hang up while others wait.
+      // Fork, because the first client may disconnect while other clients are still waiting.
       return attempt(name, context).pipe(
         Effect.onExit((exit) =>
           Effect.sync(() => {
@@ -186,7 +194,10 @@ const makeAutoCreation = Effect.fnUntraced(function* (store: MetadataStore["Serv
     })
 })
 
-/** Kafka's client retries these two; a name that cannot be is final. Whoever else created it meanwhile made it exist. */
+/**
+ * Maps a creation error to a Metadata error. An invalid name is final, and Kafka's client retries the other two codes.
+ * If another request created the topic meanwhile, the caller finds the topic and ignores this code.
+ */
 const answerTo = (errorCode: number): ErrorCode => {
   switch (errorCode) {
     case ErrorCode.INVALID_TOPIC_EXCEPTION:

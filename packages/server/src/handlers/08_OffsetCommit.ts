@@ -1,11 +1,12 @@
 /**
- * OffsetCommit (key 8): how far a group has got. Answered when the offsets are committed in `__consumer_offsets`.
+ * OffsetCommit (key 8): stores a group's offsets. Responds when they are committed in `__consumer_offsets`.
  *
- * Versions: 2-4 the client may ask for a retention of its own; 6 leader epoch; 7 group instance id (KIP-345); 8 flexible;
- * 9 the generation may be a member epoch of the consumer protocol, and GROUP_ID_NOT_FOUND, which older clients are told as
- * ILLEGAL_GENERATION; 10 topic ids instead of names (KIP-848).
+ * Versions: v2 to v4 the client may set its own retention; v6 leader epoch; v7 group instance id (KIP-345); v8
+ * flexible; v9 the generation may be a member epoch of the consumer protocol, and GROUP_ID_NOT_FOUND (older clients get
+ * ILLEGAL_GENERATION); v10 topic ids instead of names (KIP-848).
  *
- * Partitions that do not exist are refused (UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID); the others are committed all the same.
+ * Partitions that do not exist are rejected (UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID). The other offsets are still
+ * committed.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {

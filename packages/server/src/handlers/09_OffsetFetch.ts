@@ -1,10 +1,10 @@
 /**
- * OffsetFetch (key 9): what a group has committed. Nothing committed is offset -1 without an error, also for a group that
- * is not there.
+ * OffsetFetch (key 9): returns a group's committed offsets. A partition without a committed offset gets -1 and no
+ * error, even if the group does not exist.
  *
- * Versions: 2 an error of the whole answer, and null topics = all that the group has committed; 3 throttle time; 5 leader
- * epoch; 6 flexible; 7 requireStable (KIP-447); 8 many groups, each with its own error; 9 member id and epoch (consumer
- * protocol only); 10 topic ids instead of names (KIP-848).
+ * Versions: v2 top-level error code, and null topics means all committed offsets; v3 throttle time; v5 leader epoch; v6
+ * flexible; v7 requireStable (KIP-447); v8 multiple groups, each with its own error; v9 member id and epoch (consumer
+ * protocol only); v10 topic ids instead of names (KIP-848).
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { FetchedTopic, OffsetsOfTopic } from "@chronik-effect/core/group/GroupViews.ts"
@@ -36,7 +36,7 @@ export const make = Effect.gen(function* () {
       const image = metadata.image()
       const topics = asked.topics === null ? null : asked.topics.map((topic) => resolve(topic, image, byId))
       const known = topics?.filter((topic) => topic !== undefined) ?? null
-      // Versions without them leave null and -1, which is what a tool sends.
+      // In versions without the member fields they default to null and -1, the same values that an admin tool sends.
       const { groupId, memberId, memberEpoch } = asked
       const reader = { memberId, memberEpoch }
       return Effect.map(groups.fetchOffsets(groupId, known, requireStable, reader), ({ errorCode, value }) => {
@@ -70,13 +70,16 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-/** Also who asks by name means the topic that has it today, and not one that was deleted a moment ago. */
+/**
+ * Resolves a name to the current topic id, so that offsets of a recently deleted topic with the same name are not
+ * returned.
+ */
 const resolveName = (
   { name, partitionIndexes }: { readonly name: string; readonly partitionIndexes: ReadonlyArray<number> },
   image: MetadataImage
 ): OffsetsOfTopic => ({ name, topicId: image.topic(name)?.topicId ?? ZERO_UUID, partitionIndexes })
 
-/** undefined: no topic has the id. */
+/** Resolves a requested topic. Returns undefined if no topic has the requested id. */
 const resolve = (
   asked: NonNullable<AskedGroup["topics"]>[number],
   image: MetadataImage,
@@ -88,7 +91,10 @@ const resolve = (
   return topic === undefined ? undefined : { name: topic.name, topicId: topic.topicId, partitionIndexes }
 }
 
-/** The answer by ids: in the request's order with the unknown ones refused; of "all" only topics that still exist. */
+/**
+ * Builds the response by topic id, in request order, with errors for unknown ids. A request for all topics gets only
+ * those that still exist.
+ */
 const withIds = (
   asked: AskedGroup["topics"],
   fetched: ReadonlyArray<FetchedTopic>,

@@ -1,15 +1,16 @@
 /**
- * FindCoordinator (key 10): which node answers for a group or a transactional id.
+ * FindCoordinator (key 10): returns the node that coordinates a group or a transactional id.
  *
- * Any key has a coordinator, used or not, also the empty one. The first question makes the coordinator's topic; Kafka answers
- * COORDINATOR_NOT_AVAILABLE then and lets the client try again, here the answer waits up to 2 s for the topic instead.
+ * Every key has a coordinator, even an unused or empty key. The first request creates the coordinator's internal topic.
+ * Kafka then returns COORDINATOR_NOT_AVAILABLE and lets the client retry, but this handler waits up to 2 s for the
+ * topic.
  *
- * Versions: 1 key type and error message; 3 flexible; 4 many keys at once (KIP-699), each with its own error; 5
- * TRANSACTION_ABORTABLE; 6 share groups (KIP-932). The message of an answer without an error is "NONE" before version 4 and
- * empty from then on, as in Kafka.
+ * Versions: v1 key type and error message; v3 flexible; v4 multiple keys, each with its own error (KIP-699); v5
+ * TRANSACTION_ABORTABLE; v6 share groups (KIP-932). As in Kafka, the message of a successful response is "NONE" before
+ * v4 and empty from v4 on.
  *
- * Share groups are not coordinated here: their keys are refused with INVALID_REQUEST, which ends the client's
- * attempt with a clear error instead of a retry for ever.
+ * Share groups are not supported. Their keys get INVALID_REQUEST, so the client fails with a clear error instead of
+ * retrying forever.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -78,7 +79,7 @@ const messageOf = (errorCode: ErrorCode): string =>
 
 const notServed = (keyType: number): Found => ({
   errorCode: ErrorCode.INVALID_REQUEST,
-  errorMessage: `There is no coordinator for keys of type ${keyType} here.`,
+  errorMessage: `This broker has no coordinator for key type ${keyType}.`,
   nodeId: -1,
   host: "",
   port: -1

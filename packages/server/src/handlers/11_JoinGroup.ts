@@ -1,9 +1,9 @@
 /**
- * JoinGroup (key 11), classic protocol. The answer waits until the group has gathered its members.
+ * JoinGroup (key 11), classic protocol: adds a member to a group. The response waits until all members have joined.
  *
- * Versions: 1 rebalance timeout (before: the session timeout); 2 throttle time; 4 MEMBER_ID_REQUIRED (KIP-394); 5 group
- * instance id (KIP-345); 6 flexible; 7 protocol type in the answer, protocol name may be null (KIP-559); 8 reason (KIP-800),
- * which is not kept; 9 the leader may be told to skip the assignment (KIP-814).
+ * Versions: v1 rebalance timeout (v0 uses the session timeout); v2 throttle time; v4 MEMBER_ID_REQUIRED (KIP-394); v5
+ * group instance id (KIP-345); v6 flexible; v7 protocol type in the response, and a nullable protocol name (KIP-559);
+ * v8 reason (KIP-800), which is not stored; v9 the leader may be told to skip the assignment (KIP-814).
  */
 
 import type { JoinCommand } from "@chronik-effect/core/group/Commands.ts"
@@ -25,7 +25,8 @@ export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
   const handler: Handler<JoinGroupRequest, JoinGroupResponse> = {
     api: JoinGroupApi,
-    // The command is made at once, in the socket's callback: it copies what would otherwise be views of the frame.
+    // Build the command synchronously, in the socket callback, because it must copy the fields that are views of the
+    // frame.
     handle: (request, context) =>
       Effect.map(
         groups.ask(commandOf(request, context, groups.uuid(), groups.kafkaUuid())),

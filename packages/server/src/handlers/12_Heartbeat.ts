@@ -1,7 +1,7 @@
 /**
- * Heartbeat (key 12), classic protocol: a member is alive, and learns whether its group rebalances.
+ * Heartbeat (key 12), classic protocol: keeps a member's session alive and tells it whether its group is rebalancing.
  *
- * Versions: 1 throttle time; 3 group instance id (KIP-345); 4 flexible.
+ * Versions: v1 throttle time; v3 group instance id (KIP-345); v4 flexible.
  */
 import {
   HeartbeatApi,

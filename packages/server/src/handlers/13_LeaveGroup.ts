@@ -1,8 +1,9 @@
 /**
- * LeaveGroup (key 13), classic protocol.
+ * LeaveGroup (key 13), classic protocol: removes members from a group.
  *
- * Versions: 0-2 one member, whose error is the answer's; 3 many members, each with its own error, a static one also by its
- * instance id alone (KIP-345); 4 flexible; 5 reason (KIP-800), which is not kept.
+ * Versions: v0 to v2 one member, whose error is the top-level error; v3 multiple members, each with its own error, and
+ * a static member can be identified by its instance id alone (KIP-345); v4 flexible; v5 reason (KIP-800), which is not
+ * stored.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {

@@ -1,9 +1,9 @@
 /**
- * SyncGroup (key 14), classic protocol: the leader brings the assignment, everybody takes its share. The answer waits until
- * the assignment is committed.
+ * SyncGroup (key 14), classic protocol: the group leader submits the assignment, and each member receives its share.
+ * The response waits until the assignment is committed.
  *
- * Versions: 1 throttle time; 3 group instance id (KIP-345); 4 flexible; 5 protocol type and name, which are then mandatory
- * and must be the group's (KIP-559).
+ * Versions: v1 throttle time; v3 group instance id (KIP-345); v4 flexible; v5 protocol type and name, which are
+ * mandatory and must match the group's (KIP-559).
  */
 import { type SyncCommand, syncError } from "@chronik-effect/core/group/Commands.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -34,7 +34,7 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-/** Made in the socket's callback: it copies what would otherwise be views of the frame. */
+/** Builds the command. Must run in the socket callback, because it copies the fields that are views of the frame. */
 const commandOf = (request: SyncGroupRequest): SyncCommand => ({
   _tag: "Sync",
   groupId: request.groupId,

@@ -1,9 +1,9 @@
 /**
- * DescribeGroups (key 15): state and members of classic groups.
+ * DescribeGroups (key 15): returns the state and members of classic groups.
  *
- * Versions: 1 throttle time; 3 authorized operations; 4 group instance ids; 5 flexible; 6 GROUP_ID_NOT_FOUND for a group that
- * is not there (KIP-1043), or is one of the consumer protocol, which ConsumerGroupDescribe describes. Before, such a group is
- * answered as one in state Dead without an error.
+ * Versions: v1 throttle time; v3 authorized operations; v4 group instance ids; v5 flexible; v6 GROUP_ID_NOT_FOUND
+ * (KIP-1043) for a group that does not exist or uses the consumer protocol (see ConsumerGroupDescribe). Earlier
+ * versions report such a group as Dead, without an error.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -18,7 +18,10 @@ import { forEachGroup } from "./ForEachGroup.ts"
 import type { Handler } from "./Handler.ts"
 
 const NOT_FOUND_FROM = 6
-/** `AclOperation` bits of groups: read, delete, describe, describe configs, alter configs. Everybody may do everything. */
+/**
+ * The `AclOperation` bits of all group operations: read, delete, describe, describe configs and alter configs. Without
+ * an authorizer, all are allowed.
+ */
 export const GROUP_OPERATIONS = (1 << 3) | (1 << 6) | (1 << 8) | (1 << 10) | (1 << 11)
 
 export const make = Effect.gen(function* () {

@@ -1,8 +1,11 @@
 /**
- * ListGroups (key 16): the groups that this node coordinates, also empty and simple ones.
+ * ListGroups (key 16): lists the groups that this node coordinates, including empty and simple groups.
  *
- * Versions: 1 throttle time; 3 flexible; 4 filter by state, and the state in the answer (KIP-518); 5 the same for types
- * (KIP-848). Filters do not heed case. While any part is loading the whole is refused with COORDINATOR_LOAD_IN_PROGRESS.
+ * Versions: v1 throttle time; v3 flexible; v4 filter by state, and the state in the response (KIP-518); v5 the same for
+ * group types (KIP-848).
+ *
+ * Filters are case-insensitive. While any coordinator shard is loading, the whole request fails with
+ * COORDINATOR_LOAD_IN_PROGRESS.
  */
 import {
   ListGroupsApi,

@@ -1,6 +1,6 @@
 /**
- * SaslHandshake (key 17) of a client that need not log in, or has done so: the wrong moment, as with Kafka. The login itself is
- * `security/Login`.
+ * SaslHandshake (key 17) on a connection that needs no authentication or is already authenticated: returns
+ * ILLEGAL_SASL_STATE, as Kafka does. Authentication itself is in `security/Login`.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {

@@ -1,12 +1,14 @@
 /**
- * ApiVersions (key 18): what this broker serves, and how a client learns it before anything else.
+ * ApiVersions (key 18): lists the APIs and versions that this broker supports. It is a client's first request.
  *
- * Versions: 3 flexible body (the response header never is), client name and version (KIP-511), features; 4 features may have
- * minimum 0; 5 the client names the cluster and node that it means (KIP-1242).
+ * Versions: v3 flexible body (the response header is never flexible), client name and version (KIP-511), features; v4 a
+ * feature's minimum version may be 0; v5 the client states which cluster and node it expects (KIP-1242).
  *
- * Traps: a version that we do not know is answered in version 0 with error 35 and exactly one element, our own range, and its
- * body is not looked at (the dispatcher passes an empty one). In version 3 a supported feature whose minimum is 0 is left
- * out: old Java clients cannot parse it (KAFKA-17492). The epoch of the finalized features never goes back.
+ * Edge cases:
+ * - An unknown version gets a v0 response with UNSUPPORTED_VERSION and one entry, the version range of ApiVersions
+ *   itself. The request body is ignored (the dispatcher passes an empty one).
+ * - v3 omits a supported feature whose minimum is 0, because old Java clients cannot parse it (KAFKA-17492).
+ * - The epoch of the finalized features never decreases.
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -25,11 +27,14 @@ export interface Feature {
   readonly name: string
   readonly minVersion: number
   readonly maxVersion: number
-  /** The level in force; 0 is not listed as finalized. */
+  /** The default finalized level. A feature at level 0 is not listed as finalized. */
   readonly finalized: number
 }
 
-/** Clients that ask for the metadata version take it for the release that the broker resembles (4.3). */
+/**
+ * The supported features. Clients use `metadata.version` to infer which Kafka release the broker is compatible with
+ * (4.3).
+ */
 export const FEATURES: ReadonlyArray<Feature> = [
   { name: "group.version", minVersion: 0, maxVersion: 1, finalized: 1 },
   { name: "metadata.version", minVersion: 7, maxVersion: 30, finalized: 30 },
@@ -38,7 +43,7 @@ export const FEATURES: ReadonlyArray<Feature> = [
 
 const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 
-/** `served`: exactly the APIs that the dispatcher answers; this one need not be among them. */
+/** `served` must list exactly the APIs that the dispatcher handles. It may omit ApiVersions itself. */
 export const make = (served: ReadonlyArray<Api>, features: ReadonlyArray<Feature> = FEATURES) =>
   Effect.gen(function* () {
     const store = yield* MetadataStore
@@ -99,7 +104,7 @@ const supported = (features: ReadonlyArray<Feature>, apiVersion: number): ApiVer
     .filter((feature) => apiVersion >= 4 || feature.minVersion > 0)
     .map(({ name, minVersion, maxVersion }) => ({ name, minVersion, maxVersion }))
 
-/** A level from the metadata log goes before the one that the broker came with. */
+/** Returns a feature's effective level. A level in the metadata log overrides the default. */
 export const levelOf = ({ name, finalized: level }: Feature, levels: ReadonlyMap<string, number>): number =>
   levels.get(name) ?? level
 

@@ -1,13 +1,16 @@
 /**
- * CreateTopics (key 19). Every topic of the request is judged by itself; all that pass are proposed at once and share a commit.
- * The answer for a topic comes when its partitions serve on this node.
+ * CreateTopics (key 19): creates topics. Each topic is validated separately, and all valid topics are proposed together
+ * and share a commit. A topic's result is ready when its partitions are serving on this node.
  *
- * Versions: 5 flexible, and the answer tells partitions, replication factor and all configs of the new topic (KIP-525);
- * 6 THROTTLING_QUOTA_EXCEEDED; 7 topic id.
+ * Versions: v5 flexible, and the response includes the new topic's partition count, replication factor and configs
+ * (KIP-525); v6 THROTTLING_QUOTA_EXCEEDED; v7 topic id.
  *
- * Traps: a name given twice is answered once, after all others, with INVALID_REQUEST, and not created; -1 asks for the broker's
- * default; `validateOnly` gives the same answer and creates nothing; configs are sorted by name; a request for more than 10,000
- * partitions in all creates none of them (POLICY_VIOLATION).
+ * Edge cases:
+ * - A duplicate name is not created. It gets one INVALID_REQUEST result, after all other results.
+ * - -1 selects the broker's default.
+ * - `validateOnly` returns the same response but creates nothing.
+ * - Configs are sorted by name.
+ * - A request for more than 10,000 partitions in total creates nothing (POLICY_VIOLATION).
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
@@ -30,7 +33,7 @@ import type { Handler } from "./Handler.ts"
 type AskedTopic = CreateTopicsRequest["topics"][number]
 type TopicAnswer = CreateTopicsResponse["topics"][number]
 
-/** Creations of one request that are on their way at once; the metadata log has room for those of many requests. */
+/** The maximum number of concurrent creations per request. The metadata log's queue can hold those of many requests. */
 const CREATIONS_AT_ONCE = 1_000
 
 export const make = Effect.gen(function* () {
@@ -84,7 +87,7 @@ export const make = Effect.gen(function* () {
 
 const QUOTA_EXCEEDED: Refusal = {
   errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED,
-  message: "The quota controller_mutation_rate is used up for now: ask again after the throttle time."
+  message: "The controller_mutation_rate quota is exceeded. Retry after the throttle time."
 }
 const DUPLICATE: Refusal = { errorCode: ErrorCode.INVALID_REQUEST, message: "Duplicate topic name." }
 
@@ -104,7 +107,10 @@ const byOccurrence = (
   }
 }
 
-/** What all of them would have; each counts for one at least, so that this bounds their number too. */
+/**
+ * Returns the total number of requested partitions. Each topic counts as at least one, so the limit also bounds the
+ * number of topics.
+ */
 const partitionsOf = (topics: ReadonlyArray<AskedTopic>, broker: BrokerConfig): number => {
   const fallback = broker.integer("num.partitions")
   return topics.reduce((sum, { numPartitions, assignments }) => {
@@ -138,7 +144,7 @@ const refused = (name: string, refusal: Refusal): TopicAnswer => ({
 const notServing = (name: string, timeoutMs: number): TopicAnswer =>
   refused(name, {
     errorCode: ErrorCode.REQUEST_TIMED_OUT,
-    message: `The topic was created, but not all of its partitions serve after ${timeoutMs} ms: ask Metadata for it again.`
+    message: `The topic was created, but not all of its partitions were ready after ${timeoutMs} ms. Refresh the ` + "topic's metadata."
   })
 
 const created = (command: CreateTopic, broker: BrokerConfig): TopicAnswer => ({

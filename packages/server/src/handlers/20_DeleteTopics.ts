@@ -1,11 +1,11 @@
 /**
- * DeleteTopics (key 20), by name or, from version 6, by topic id. The answer for a topic comes when the deletion is applied on
- * this node: its partitions refuse everything from then on.
+ * DeleteTopics (key 20): deletes topics by name or by id. A topic's result is ready when this node has applied the
+ * deletion. From then on its partitions reject all requests.
  *
- * Versions: 3 TOPIC_DELETION_DISABLED (INVALID_REQUEST before); 4 flexible; 5 error messages; 6 topic ids.
+ * Versions: v3 TOPIC_DELETION_DISABLED (INVALID_REQUEST before); v4 flexible; v5 error messages; v6 topic ids.
  *
- * Traps: name and id together, neither of them, and a topic named twice (also once by name and once by id) are INVALID_REQUEST;
- * what is named twice is answered once, whether it exists or not.
+ * Edge cases: an entry with both a name and an id, or with neither, gets INVALID_REQUEST. So does a topic that is
+ * listed twice, even once by name and once by id. A duplicate gets a single result, whether the topic exists or not.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -28,12 +28,12 @@ interface Asked {
   readonly topicId: string
 }
 
-/** A topic of the request that was found, or the answer to one that was not. */
+/** A requested topic that was found, or the error result if it was not. */
 type Resolved =
   | { readonly topic: TopicImage; readonly answer?: undefined }
   | { readonly topic?: undefined; readonly answer: TopicAnswer }
 
-/** Deletions of one request that are on their way at once; the metadata log has room for those of many requests. */
+/** The maximum number of concurrent deletions per request. The metadata log's queue can hold those of many requests. */
 const DELETIONS_AT_ONCE = 1_000
 
 export const make = Effect.gen(function* () {
@@ -45,7 +45,7 @@ export const make = Effect.gen(function* () {
     return store.propose({ _tag: "DeleteTopic", topicId: topic.topicId }, timeoutMs).pipe(
       Effect.map((result) =>
         result._tag === "Rejected"
-          ? answer(topic, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "Another request has deleted the topic meanwhile.")
+          ? answer(topic, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "Another request has already deleted the topic.")
           : answer(topic, ErrorCode.NONE, null)
       ),
       Effect.catchTag("MetadataError", (error) =>
@@ -91,7 +91,7 @@ const quotaExceeded = (topic: Asked): TopicAnswer =>
   answer(
     topic,
     ErrorCode.THROTTLING_QUOTA_EXCEEDED,
-    "The quota controller_mutation_rate is used up for now: ask again after the throttle time."
+    "The controller_mutation_rate quota is exceeded. Retry after the throttle time."
   )
 
 const disabled = (asked: Asked, apiVersion: number): TopicAnswer =>
@@ -110,7 +110,7 @@ const resolve = (asked: ReadonlyArray<Asked>, image: MetadataImage): ReadonlyArr
     const key = one.name ?? one.topicId
     const byName = one.name !== null
     const twice = byName ? (names.get(one.name) ?? 0) > 1 : (ids.get(one.topicId) ?? 0) > 1
-    // Neither, or both: answered each time, for there is nothing to be named twice.
+    // An entry with both a name and an id, or with neither, identifies no topic, so it is never a duplicate.
     if (isAmbiguous(one)) return [found]
     if (twice) {
       if (answered.has(key)) return []

@@ -1,12 +1,15 @@
 /**
- * DeleteRecords (key 21): moves the log start of partitions forward. The answer comes when the new start is durable, and
- * names it as the low watermark.
+ * DeleteRecords (key 21): advances the log start offset of partitions. Responds when the new start offset is durable,
+ * and returns it as the low watermark.
  *
- * Versions: 2 flexible. Offset -1 stands for the high watermark. An offset at or below the log start changes nothing and is
- * no error.
+ * Versions: v2 flexible.
  *
- * Traps: only topics that delete may be cut: where `cleanup.policy` is `compact` alone the answer is POLICY_VIOLATION. The
- * broker's own topics are INVALID_TOPIC_EXCEPTION. A low watermark of -1 stands beside every error.
+ * Edge cases:
+ * - Offset -1 means the high watermark.
+ * - An offset at or below the log start offset changes nothing and is not an error.
+ * - A topic whose `cleanup.policy` is only `compact` gets POLICY_VIOLATION.
+ * - Internal topics get INVALID_TOPIC_EXCEPTION.
+ * - Every error comes with a low watermark of -1.
  * @see KIP-107
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -44,7 +47,7 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-/** Of a partition that is asked for several times the last one counts, and is answered. */
+/** Groups the request by topic and partition. If a partition is listed several times, the last entry wins. */
 const lastWords = (topics: DeleteRecordsRequest["topics"]): ReadonlyMap<string, ReadonlyMap<number, Asked>> => {
   const words = new Map<string, Map<number, Asked>>()
   for (const { name, partitions } of topics) {
@@ -78,7 +81,7 @@ const cut = (partition: Partition | ErrorCode, asked: Asked, timeoutMs: number):
       (lowWatermark): Answer => ({ partitionIndex: asked.partitionIndex, lowWatermark, errorCode: ErrorCode.NONE })
     ),
     Effect.timeoutOrElse({
-      // A request without patience still waits for its one sync: Kafka waits for followers only.
+      // A request with timeout 0 still waits for its fsync. In Kafka the timeout covers only the wait for followers.
       duration: timeoutMs > 0 ? timeoutMs : PROPOSE_TIMEOUT_MS,
       orElse: () => Effect.succeed(refused(asked, ErrorCode.REQUEST_TIMED_OUT))
     }),

@@ -1,10 +1,11 @@
 /**
- * InitProducerId (key 22): a fresh producer id for an idempotent producer, unique across the cluster; with a transactional id the
- * identity that fences its predecessors.
+ * InitProducerId (key 22): gives an idempotent producer a new producer id that is unique in the cluster. With a
+ * transactional id, it returns the id and epoch that fence earlier producers.
  *
- * Versions: 2 flexible; 3 current id and epoch (KIP-360); 4 PRODUCER_FENCED, which older clients are told as INVALID_PRODUCER_EPOCH.
+ * Versions: v2 flexible; v3 current id and epoch (KIP-360); v4 PRODUCER_FENCED (older clients get
+ * INVALID_PRODUCER_EPOCH).
  *
- * Traps: a transaction that is still open is aborted first, and the client comes again (CONCURRENT_TRANSACTIONS).
+ * An open transaction is aborted first, and the client retries (CONCURRENT_TRANSACTIONS).
  * @see KIP-98
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -30,7 +31,7 @@ export const make = Effect.gen(function* () {
     api: InitProducerIdApi,
     handle: (request, { apiVersion }) => {
       const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request
-      // One without the other says nothing.
+      // The producer id and epoch must be both set or both unset.
       const isHalf = (producerId === -1) !== (producerEpoch === -1)
       if (isHalf || transactionalId === "") return Effect.succeed(refused(ErrorCode.INVALID_REQUEST))
       if (transactionalId === null) {
@@ -41,7 +42,8 @@ export const make = Effect.gen(function* () {
       const expected = producerId === -1 ? undefined : { producerId, producerEpoch }
       const asked = transactions.ask({ _tag: "Initialize", transactionalId, timeoutMs, expected })
       return unlessWithoutIds(
-        // The coordinator decides without waiting, and its refusal would cost the client a pause.
+        // Reserve producer ids first. The coordinator does not wait for them, and its error would make the client back
+        // off.
         Effect.andThen(
           producerIds.stocked,
           Effect.map(asked, (result) => ({
@@ -56,7 +58,10 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-/** The one code that makes every client ask again: without a transactional id there is no coordinator to look for. */
+/**
+ * Maps a failure to allocate ids to the only error that every client retries. Without a transactional id, the client
+ * has no coordinator to look up.
+ */
 const unlessWithoutIds = <A>(answer: Effect.Effect<A, MetadataError>) =>
   Effect.catchTag(answer, "MetadataError", () => Effect.succeed(refused(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)))
 

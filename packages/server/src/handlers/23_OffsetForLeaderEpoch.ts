@@ -1,10 +1,10 @@
 /**
- * OffsetForLeaderEpoch (key 23): where the log of an epoch ended, so that a client can find out whether what it read was
- * later truncated.
+ * OffsetForLeaderEpoch (key 23): returns the end offset of a leader epoch, so that a client can detect whether records
+ * that it read were later truncated.
  *
- * The answer names the largest epoch that is not above the asked one, and the offset where the next one begins; the
- * current epoch ends at the log's end. An epoch that is not known is (-1, -1) without an error; one from before the first
- * that is known ended where that one began.
+ * The response has the largest epoch that is not above the requested epoch, and the offset at which the next epoch
+ * starts. The current epoch ends at the log end offset. An unknown epoch gets (-1, -1) and no error. An epoch older
+ * than the first known epoch ends where that first epoch starts.
  * @see KIP-101, KIP-320
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

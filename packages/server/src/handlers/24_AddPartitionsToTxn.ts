@@ -1,10 +1,10 @@
 /**
- * AddPartitionsToTxn (key 24): partitions join a transaction before they are written to.
+ * AddPartitionsToTxn (key 24): adds partitions to a transaction before the producer writes to them.
  *
- * Versions: 0-3 one transaction, sent by producers; 2 PRODUCER_FENCED; 4 several at once, and asking without adding, as brokers do
- * before they let a transaction's first batch in.
+ * Versions: v0 to v3 one transaction, sent by producers; v2 PRODUCER_FENCED; v4 multiple transactions, and a
+ * verify-only mode that brokers use before they accept a transaction's first batch.
  *
- * A partition that does not exist is refused, and the others with it (OPERATION_NOT_ATTEMPTED): a transaction takes all or none.
+ * Either all partitions are added or none. If a partition does not exist, the others get OPERATION_NOT_ATTEMPTED.
  * @see KIP-98, KIP-890
  */
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -48,7 +48,7 @@ export const make = Effect.gen(function* () {
     )
   }
 
-  /** All of them, or none. */
+  /** Adds or verifies all of the partitions, or none of them. */
   const answered = (asked: Transaction): Effect.Effect<TopicResults> => {
     const isThere = existsIn(metadata.image())
     if (asked.topics.every(({ name, partitions }) => partitions.every((partition) => isThere(name, partition)))) {

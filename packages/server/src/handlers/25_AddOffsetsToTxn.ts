@@ -1,8 +1,8 @@
 /**
- * AddOffsetsToTxn (key 25): the offsets of a group join a transaction, which is to say the partition of `__consumer_offsets` where
- * they are.
+ * AddOffsetsToTxn (key 25): adds a group's offsets to a transaction, by adding the partition of `__consumer_offsets`
+ * that stores them.
  *
- * Versions: 2 PRODUCER_FENCED; 3 flexible.
+ * Versions: v2 PRODUCER_FENCED; v3 flexible.
  * @see KIP-98
  */
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
@@ -31,7 +31,8 @@ export const make = Effect.gen(function* () {
     api: AddOffsetsToTxnApi,
     handle: ({ transactionalId, producerId, producerEpoch, groupId }, { apiVersion }) =>
       Effect.gen(function* () {
-        // A producer may know its group's offsets from elsewhere, before anybody has asked for a coordinator here.
+        // The offsets topic may not exist yet: a producer can have offsets to commit before any client has looked up a
+        // group coordinator.
         if (metadata.image().topic(OFFSETS_TOPIC) === undefined) yield* groups.find(groupId)
         const topic = metadata.image().topic(OFFSETS_TOPIC)
         if (topic === undefined) return { throttleTimeMs: 0, errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }

@@ -1,8 +1,9 @@
 /**
- * EndTxn (key 26): commits or aborts a transaction. Answered when the decision is committed; the partitions hear of it after that, and
- * the producer's next transaction waits for them.
+ * EndTxn (key 26): commits or aborts a transaction. Responds when the decision is committed. The markers are written
+ * afterward, and the producer's next transaction waits for them.
  *
- * Versions: 2 PRODUCER_FENCED; 3 flexible; 5 the end raises the producer's epoch, and the answer carries the identity to go on with.
+ * Versions: v2 PRODUCER_FENCED; v3 flexible; v5 bumps the producer epoch, and returns the id and epoch for the next
+ * transaction.
  * @see KIP-98, KIP-890
  */
 import { EndTxnApi, type EndTxnRequest, type EndTxnResponse } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"

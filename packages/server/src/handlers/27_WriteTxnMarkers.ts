@@ -1,8 +1,8 @@
 /**
- * WriteTxnMarkers (key 27): ends transactions in partitions that this node leads. Sent by coordinators, and by operators against a
- * transaction that nobody ends.
+ * WriteTxnMarkers (key 27): ends transactions in partitions that this node leads. Coordinators send it, and operators
+ * use it to abort a hanging transaction.
  *
- * Versions: 1 flexible; 2 the version of the transactions protocol that the producer speaks (KIP-1228).
+ * Versions: v1 flexible; v2 the producer's transaction protocol version (KIP-1228).
  * @see KIP-98, KIP-664
  */
 import {

@@ -1,10 +1,10 @@
 /**
- * TxnOffsetCommit (key 28): offsets of a group that count when the producer's transaction is committed.
+ * TxnOffsetCommit (key 28): stores group offsets that take effect when the producer's transaction commits.
  *
- * Versions: 2 leader epochs; 3 flexible, member and generation are checked (KIP-447); 5 the group's offsets join the transaction by
- * themselves (KIP-890); 6 topic ids instead of names (KIP-1319).
+ * Versions: v2 leader epochs; v3 flexible, and member and generation are checked (KIP-447); v5 the offsets are added to
+ * the transaction implicitly (KIP-890); v6 topic ids instead of names (KIP-1319).
  *
- * Traps: the error of a group goes to each partition; a stale member epoch is told as ILLEGAL_GENERATION.
+ * A group-level error is returned for each partition. A stale member epoch gets ILLEGAL_GENERATION.
  * @see KIP-98
  */
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
@@ -50,7 +50,7 @@ export const make = Effect.gen(function* () {
         const topic = metadata.image().topic(OFFSETS_TOPIC)
         if (topic === undefined) return refused(ErrorCode.NOT_COORDINATOR)
         const partition = coordinatorPartition(groupId, topic.partitions.length)
-        // Before the transaction is asked for: whoever is wrong here has nothing to join with.
+        // Check this first, so that a request to the wrong node does not add the partition to the transaction.
         if (topic.partitions[partition]!.leader !== nodeId) return refused(ErrorCode.NOT_COORDINATOR)
         const producer = { producerId, producerEpoch }
         const joins = apiVersion >= JOINS_FROM
@@ -75,7 +75,7 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-/** What went wrong at the other coordinator, in words that make clients of this one come again. */
+/** Maps errors of the transaction coordinator to errors that make a client retry at the group coordinator. */
 const inWordsOfGroups = (errorCode: ErrorCode, joins: boolean): ErrorCode => {
   switch (errorCode) {
     case ErrorCode.CONCURRENT_TRANSACTIONS:

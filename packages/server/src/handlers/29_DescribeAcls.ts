@@ -1,9 +1,10 @@
 /**
- * DescribeAcls (key 29): the ACLs that fit a filter, gathered by the resource that they are about. Without an authorizer the answer
- * is SECURITY_DISABLED.
+ * DescribeAcls (key 29): returns the ACLs that match a filter, grouped by resource. Without an authorizer it returns
+ * SECURITY_DISABLED.
  *
- * Versions: 1 the first that Kafka 4 serves, with the pattern type; 2 flexible; 3 user resources. kafka-python 2.0.2 takes a
- * broker for an old one when this API is not advertised.
+ * Versions: v1 pattern type (the oldest version that Kafka 4 supports); v2 flexible; v3 user resources.
+ *
+ * kafka-python 2.0.2 assumes an old broker if this API is not advertised.
  */
 import {
   DescribeAclsApi,

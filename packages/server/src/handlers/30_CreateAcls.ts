@@ -1,8 +1,8 @@
 /**
- * CreateAcls (key 30): one command for all that are in order; the others say what is wrong. One that is there already is no error.
- * Without an authorizer each creation is answered with SECURITY_DISABLED.
+ * CreateAcls (key 30): creates all valid ACLs in one command, and returns an error for each invalid ACL. An ACL that
+ * already exists is not an error. Without an authorizer every creation gets SECURITY_DISABLED.
  *
- * Versions: 1 the first that Kafka 4 serves, with the pattern type; 2 flexible; 3 user resources.
+ * Versions: v1 pattern type (the oldest version that Kafka 4 supports); v2 flexible; v3 user resources.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -19,7 +19,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { aclOfFields, aclProblem, NO_AUTHORIZER, refuseUnknown } from "./AclFields.ts"
 import type { Handler } from "./Handler.ts"
 
-/** Each of them is looked at when ACLs change or are listed, on every node. */
+/** The maximum number of ACLs. Every node scans all of them when ACLs change or are listed. */
 const ACLS_MAX = 100_000
 
 export const make = Effect.gen(function* () {
@@ -47,7 +47,7 @@ export const make = Effect.gen(function* () {
         )
       if (wanted.length === 0) return Effect.succeed(answer(refusedWith(ErrorCode.NONE, null)))
       if (HashMap.size(store.image().acls) + wanted.length > ACLS_MAX) {
-        const full = `A cluster has at most ${ACLS_MAX} ACLs: use prefixed ones, or remove some.`
+        const full = `A cluster can have at most ${ACLS_MAX} ACLs. Use prefixed ACLs, or delete some.`
         return Effect.succeed(answer(refusedWith(ErrorCode.POLICY_VIOLATION, full)))
       }
       return Effect.map(proposeSecurity(store, { _tag: "CreateAcls", acls: wanted }), ({ errorCode, message }) =>

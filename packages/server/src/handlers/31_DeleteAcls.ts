@@ -1,8 +1,8 @@
 /**
- * DeleteAcls (key 31): removes what fits the filters, all in one command. Without an authorizer each filter is answered with
+ * DeleteAcls (key 31): deletes the ACLs that match the filters, in one command. Without an authorizer every filter gets
  * SECURITY_DISABLED.
  *
- * Versions: 1 the first that Kafka 4 serves, with the pattern type; 2 flexible; 3 user resources.
+ * Versions: v1 pattern type (the oldest version that Kafka 4 supports); v2 flexible; v3 user resources.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {

@@ -1,14 +1,17 @@
 /**
- * DescribeConfigs (key 32): the configuration of topics, brokers, groups and client metrics subscriptions, every known key with
- * its value, source and synonyms; and the level of this node's log.
+ * DescribeConfigs (key 32): returns the configs of topics, brokers, groups and client metrics subscriptions, and this
+ * node's log level. Every known key is listed with its value, source and synonyms.
  *
- * Versions: 1 sources and synonyms; 3 types and documentation; 4 flexible. Resource types: 2 topic, 4 broker ("" = what was
- * set for all brokers), 8 a broker's loggers, 16 client metrics, 32 group.
+ * Versions: v1 sources and synonyms; v3 types and documentation; v4 flexible.
  *
- * Traps: `configurationKeys` null or empty asks for all; unknown keys are left out, not refused; a list without the defaults
- * breaks tools that compare it with what they want. A resource that is named twice is answered twice.
+ * Resource types: 2 topic, 4 broker (the name "" selects the cluster-wide defaults), 8 broker loggers, 16 client
+ * metrics, 32 group.
  *
- * A request for only the broker key `HEALTH_KEY` returns the node's health report instead (`core/node/HealthReport`).
+ * Edge cases:
+ * - A null or empty `configurationKeys` selects all keys. Unknown keys are omitted without an error.
+ * - Defaults must be included, or tools that compare the result with a desired state break.
+ * - A resource that is listed twice gets two results.
+ * - A request for only the broker key `HEALTH_KEY` returns the node's health report instead (`core/node/HealthReport`).
  */
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { shown } from "@chronik-effect/core/config/ConfigDefinition.ts"
@@ -115,7 +118,7 @@ const describeTopic = (store: MetadataStore["Service"], name: string): Described
     : { entries: topicEntries(configsInForce(topic), store.brokerConfig()) }
 }
 
-/** What is answered for a node that is not this one. */
+/** Returns the error for a name that is not this node's id, or undefined if it is. */
 const otherNode = (name: string, nodeId: number, expected: string): Described | undefined => {
   if (!/^[+-]?\d{1,10}$/.test(name)) return invalid(`Broker id must be an integer, but it is: ${shown(name)}`)
   return Number(name) === nodeId ? undefined : invalid(`Unexpected broker id, ${expected} but received ${name}`)

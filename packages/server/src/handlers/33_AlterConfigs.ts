@@ -1,11 +1,11 @@
 /**
- * AlterConfigs (key 33): the whole set of configs of a topic, broker, group or client metrics subscription is replaced. A key
- * that was set and is not named loses its value. Old tools only: IncrementalAlterConfigs changes single keys.
+ * AlterConfigs (key 33): replaces all configs of a topic, broker, group or client metrics subscription. A key that the
+ * request omits loses its value. Only old tools use this API; IncrementalAlterConfigs changes single keys.
  *
- * Versions: 2 flexible.
+ * Versions: v2 flexible.
  *
- * Traps: there are no operations, and a null value is INVALID_REQUEST; loggers are not replaced this way; `validateOnly`
- * changes nothing.
+ * Edge cases: a null value gets INVALID_REQUEST, loggers cannot be changed through this API, and `validateOnly` changes
+ * nothing.
  */
 import { decideReplaceConfigs } from "@chronik-effect/core/metadata/DecideConfigs.ts"
 import {

@@ -1,11 +1,11 @@
 /**
- * AlterReplicaLogDirs (key 34): replicas shall lie in another directory of this node.
+ * AlterReplicaLogDirs (key 34): requests that replicas move to another log directory of this node.
  *
- * A node has one data directory, so a replica is either there already, which is a success, or is sent to a directory that does
- * not exist (LOG_DIR_NOT_FOUND). The directory is looked at before the partition, as in Kafka, and compared as the absolute path
- * that DescribeLogDirs names. A partition that is named for two directories goes to the last one.
+ * A node has one data directory, so the request either names that directory and succeeds, or gets LOG_DIR_NOT_FOUND. As
+ * in Kafka, the directory is checked before the partition. It must equal the absolute path that DescribeLogDirs
+ * returns. If a partition is listed under two directories, the last entry wins.
  *
- * Version 2 flexible.
+ * Versions: v2 flexible.
  * @see KIP-113
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -19,7 +19,7 @@ import { Partitions } from "../replication/Partitions.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import type { Handler } from "./Handler.ts"
 
-/** Partitions answered before the event loop gets its turn. */
+/** How many partitions to process before yielding to the event loop. */
 const PARTITIONS_A_TURN = 10_000
 
 export const make = Effect.gen(function* () {

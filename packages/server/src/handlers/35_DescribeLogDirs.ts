@@ -1,12 +1,14 @@
 /**
- * DescribeLogDirs (key 35): the data directory of this node, the room on its file system, and what each partition takes.
+ * DescribeLogDirs (key 35): returns this node's data directory, the space on its file system, and the size of each
+ * partition. Null topics selects all partitions.
  *
- * Versions: 2 flexible; 3 an error code for the whole answer; 4 total and usable bytes, -1 where the file system does not tell
- * (an ephemeral node has none); 5 cordoned directories, which we do not have. Null topics ask for all.
+ * Versions: v2 flexible; v3 top-level error code; v4 total and usable bytes, or -1 if unknown (an ephemeral node has no
+ * file system); v5 cordoned directories, which are not supported.
  *
- * There is always exactly one directory, so no replica moves between two: `isFutureKey` is false, and `offsetLag` is how far
- * the log end lies behind the high watermark, which on a leader is 0. Partitions that are not hosted here are left out, as
- * Kafka does. A size counts batches in segment files and in the write-ahead log, not indexes.
+ * There is exactly one directory, so replicas never move between directories and `isFutureKey` is false. `offsetLag` is
+ * how far the log end offset is behind the high watermark, which is 0 on a leader. As in Kafka, partitions that this
+ * node does not host are omitted. A size includes the batches in segment files and in the write-ahead log, but not
+ * indexes.
  * @see KIP-113, KIP-784, KIP-827
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -23,7 +25,9 @@ import type { Handler } from "./Handler.ts"
 
 type TopicAnswer = DescribeLogDirsResponse["results"][number]["topics"][number]
 
-/** Partitions measured before the event loop gets its turn: each looks at its batches in the WAL. */
+/**
+ * How many partitions to measure before yielding to the event loop. Measuring a partition scans its batches in the WAL.
+ */
 const PARTITIONS_A_TURN = 256
 const UNKNOWN_BYTES = -1
 
@@ -73,7 +77,7 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-/** Each once, whatever the request repeats. */
+/** Returns the requested partitions that this node hosts, without duplicates. */
 const named = (
   partitions: Partitions["Service"],
   topics: NonNullable<DescribeLogDirsRequest["topics"]>

@@ -1,4 +1,7 @@
-/** SaslAuthenticate (key 36) of a client that need not log in, or has done so: the wrong moment. See `17_SaslHandshake`. */
+/**
+ * SaslAuthenticate (key 36) on a connection that needs no authentication or is already authenticated: returns
+ * ILLEGAL_SASL_STATE. See `17_SaslHandshake`.
+ */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   SaslAuthenticateApi,
@@ -9,7 +12,7 @@ import { Effect } from "effect"
 import type { Handler } from "./Handler.ts"
 
 const MESSAGE =
-  "There is no login to go on with: nobody has to log in on this listener, or this connection has done so."
+  "No SASL authentication is in progress: this listener does not use SASL, or the connection is already " + "authenticated."
 
 export const make = Effect.sync(
   (): Handler<SaslAuthenticateRequest, SaslAuthenticateResponse> => ({

@@ -1,11 +1,15 @@
 /**
- * CreatePartitions (key 37): more partitions for existing topics. The answer comes when the new ones serve on this node.
+ * CreatePartitions (key 37): adds partitions to existing topics. Responds when the new partitions are serving on this
+ * node. `assignments` is null or has one replica list per new partition.
  *
- * Versions: 2 flexible; 3 THROTTLING_QUOTA_EXCEEDED. `assignments`: one replica set for each new partition, or null.
+ * Versions: v2 flexible; v3 THROTTLING_QUOTA_EXCEEDED.
  *
- * Traps: a count that is no increase is INVALID_PARTITIONS; a topic given twice is answered once, with INVALID_REQUEST; a
- * request for more than 10,000 new partitions in all makes none of them (POLICY_VIOLATION). Unlike Kafka's broker, which leaves that to
- * its command line, the coordinators' topics keep theirs: their number says where each group is.
+ * Edge cases:
+ * - A count that is not an increase gets INVALID_PARTITIONS.
+ * - A topic that is listed twice gets one result, with INVALID_REQUEST.
+ * - A request for more than 10,000 new partitions in total creates none (POLICY_VIOLATION).
+ * - The coordinators' internal topics cannot grow, because their partition count determines where each group is stored.
+ *   Kafka checks this only in its command-line tool.
  */
 
 import type { CreatePartitions } from "@chronik-effect/core/metadata/Command.ts"
@@ -32,7 +36,7 @@ import type { Handler } from "./Handler.ts"
 type AskedTopic = CreatePartitionsRequest["topics"][number]
 type TopicAnswer = CreatePartitionsResponse["results"][number]
 
-/** Changes of one request that are on their way at once; the metadata log has room for those of many requests. */
+/** The maximum number of concurrent changes per request. The metadata log's queue can hold those of many requests. */
 const CHANGES_AT_ONCE = 1_000
 
 export const make = Effect.gen(function* () {
@@ -50,7 +54,7 @@ export const make = Effect.gen(function* () {
       })
     }
     const assignments = asked.assignments === null ? null : asked.assignments.map(({ brokerIds }) => brokerIds)
-    // The ring continues from the place where the topic began, which differs from topic to topic.
+    // Continue the round-robin placement from the topic's own starting position, which differs between topics.
     const start = topic.partitions[0]!.stream - 1 + topic.partitions.length
     return decideCreatePartitions(
       { topic, count: asked.count, assignments },
@@ -110,11 +114,11 @@ type Outcome = Refusal | { readonly errorCode: number; readonly message: null }
 const DONE: Outcome = { errorCode: ErrorCode.NONE, message: null }
 const NOT_SERVING: Outcome = {
   errorCode: ErrorCode.REQUEST_TIMED_OUT,
-  message: "The partitions were created, but not all of them serve in time: ask Metadata for them again."
+  message: "The partitions were created, but not all of them were ready in time. Refresh the topic's metadata."
 }
 const QUOTA_EXCEEDED: Outcome = {
   errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED,
-  message: "The quota controller_mutation_rate is used up for now: ask again after the throttle time."
+  message: "The controller_mutation_rate quota is exceeded. Retry after the throttle time."
 }
 const TOO_MANY: Outcome = {
   errorCode: ErrorCode.POLICY_VIOLATION,

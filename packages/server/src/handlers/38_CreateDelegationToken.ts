@@ -1,9 +1,10 @@
 /**
- * CreateDelegationToken (key 38): a secret for somebody's workers.
+ * CreateDelegationToken (key 38): creates a token that a user's workers can authenticate with.
  *
- * Versions: 2 flexible; 3 for somebody else, who needs CREATE_TOKENS on that user.
+ * Versions: v2 flexible; v3 a token for another owner, which requires CREATE_TOKENS on that user.
  *
- * Traps: whoever is anonymous, or logged in with a token himself, gets none. Other nodes know the token a moment later.
+ * An anonymous client, or a client that authenticated with a token, cannot create tokens. Other nodes learn of a new
+ * token shortly after the response.
  * @see KIP-48, KIP-373
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -28,7 +29,8 @@ export const make = Effect.gen(function* () {
   const refusal = (owner: Principal, request: CreateDelegationTokenRequest, asker: RequestContext): ErrorCode => {
     if (!mayAskForTokens(asker.principal)) return ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
     const name = principalText(owner)
-    // By the stored text, because the client's type may contain a colon. No ACL binds a node.
+    // ACLs do not apply to nodes, so a token must never have a node as its owner. Check the full principal text,
+    // because the type that the client sent may contain a colon.
     if (name.startsWith(`${NODE}:`)) return ErrorCode.INVALID_PRINCIPAL_TYPE
     const [operation, resourceType] = [Operation.CREATE_TOKENS, ResourceType.USER]
     const forOthers = !samePrincipal(owner, asker.principal)

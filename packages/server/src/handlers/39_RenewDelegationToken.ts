@@ -1,7 +1,8 @@
 /**
- * RenewDelegationToken (key 39): a token lives longer, never beyond its greatest age. Its owner and whoever it names may do that.
+ * RenewDelegationToken (key 39): extends a token's expiry time, up to its maximum lifetime. The token's owner and
+ * renewers may do this.
  *
- * Versions: 2 flexible.
+ * Versions: v2 flexible.
  * @see KIP-48
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

@@ -1,7 +1,8 @@
 /**
- * ExpireDelegationToken (key 40): a token ends earlier, at once with a negative period. Its owner and whoever it names may do that.
+ * ExpireDelegationToken (key 40): expires a token early, or immediately if the period is negative. The token's owner
+ * and renewers may do this.
  *
- * Versions: 2 flexible.
+ * Versions: v2 flexible.
  * @see KIP-48
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

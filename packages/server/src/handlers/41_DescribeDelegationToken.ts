@@ -1,8 +1,8 @@
 /**
- * DescribeDelegationToken (key 41): the tokens of some owners, or all, as far as the client may see them: his own, those that he may
- * renew, and those to which he has DESCRIBE, or DESCRIBE_TOKENS on their owner.
+ * DescribeDelegationToken (key 41): lists the tokens of the given owners, or all tokens. A client sees a token if it is
+ * the owner or a renewer, has DESCRIBE on the token, or has DESCRIBE_TOKENS on the owner.
  *
- * Versions: 2 flexible; 3 who asked for the token.
+ * Versions: v2 flexible; v3 the token's requester.
  * @see KIP-48, KIP-373
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

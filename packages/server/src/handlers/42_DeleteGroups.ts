@@ -1,8 +1,10 @@
 /**
- * DeleteGroups (key 42): forgets groups that have no members, with everything that they committed.
+ * DeleteGroups (key 42): deletes groups that have no members, along with their committed offsets.
  *
- * Versions: 1 throttle time; 2 flexible; 3 error messages. A group that is named twice is deleted and answered once. Groups
- * are independent: one that is refused (NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND) does not stop the others.
+ * Versions: v1 throttle time; v2 flexible; v3 error messages.
+ *
+ * A group that is listed twice gets one result. An error for one group (NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND) does not
+ * affect the others.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -43,6 +45,6 @@ const messageOf = (groupId: string, errorCode: ErrorCode): string | null => {
     case ErrorCode.GROUP_ID_NOT_FOUND:
       return `Group ${groupId} not found.`
     default:
-      return `Group ${groupId} could not be deleted: its coordinator is not available, try again.`
+      return `Cannot delete group ${groupId}: its coordinator is not available. Try again.`
   }
 }

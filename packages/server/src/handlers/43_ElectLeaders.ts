@@ -1,12 +1,17 @@
 /**
- * ElectLeaders (key 43): let the preferred replica of partitions lead, or any replica.
+ * ElectLeaders (key 43): runs a preferred or an unclean leader election.
  *
- * Versions: 0 preferred only; 1 election type and top-level error; 2 flexible. Null asks for all partitions: then those that
- * need no election are left out, and their topics stand there with empty lists, as with Kafka.
+ * Versions: v0 preferred elections only; v1 election type and top-level error code; v2 flexible.
  *
- * The controller hands the leadership over, or gives a partition without a leader to the best replica that lives, whatever
- * `unclean.leader.election.enable` says. The answer waits until that one leads, at most for the request's timeout. A node on its own
- * leads whatever it holds: ELECTION_NOT_NEEDED. The types of `ResetElection` reset the named partitions instead.
+ * Null selects all partitions. As in Kafka, the response then omits partitions that need no election, but still lists
+ * their topics.
+ *
+ * For a preferred election, the controller transfers leadership. For an unclean election, it gives a leaderless
+ * partition to the best replica that is up, regardless of `unclean.leader.election.enable`. The response waits until
+ * the new leader is in place or the request times out. A standalone node leads all of its partitions and returns
+ * ELECTION_NOT_NEEDED.
+ *
+ * The election types in `ResetElection` reset the listed partitions instead.
  * @see KIP-183, KIP-460
  */
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -81,7 +86,7 @@ const everything = (image: MetadataImage): NonNullable<ElectLeadersRequest["topi
     partitions: partitions.map(({ partition }) => partition)
   }))
 
-/** What the controller is asked for, and when it has been done. */
+/** An election type: the request to the controller, the test for completion, and the error messages. */
 interface Election {
   readonly order: "ElectPreferred" | "ElectUnclean"
   readonly isDone: (partition: PartitionImage) => boolean
@@ -92,15 +97,15 @@ interface Election {
 const HAND_OVER: Election = {
   order: "ElectPreferred",
   isDone: ({ leader, replicas }) => leader === replicas[0],
-  refused: "The preferred replica cannot take over now: it is gone, or behind.",
-  late: "The preferred replica has not taken over yet."
+  refused: "The preferred replica cannot become the leader now: it is down or lagging.",
+  late: "The preferred replica has not become the leader yet."
 }
 
 const WITHOUT_QUORUM: Election = {
   order: "ElectUnclean",
   isDone: ({ leader }) => leader !== -1,
-  refused: "No replica can take over now: start a node that has one on its disk.",
-  late: "No replica has taken over yet."
+  refused: "No replica can become the leader now. Start a node that has a replica of this partition on its disk.",
+  late: "No replica has become the leader yet."
 }
 
 const carryOut = Effect.fnUntraced(function* (
@@ -114,7 +119,7 @@ const carryOut = Effect.fnUntraced(function* (
   const { topicId } = store.image().topic(topic)!
   const errorCode = yield* order({ _tag: election.order, topicId, partition })
   if (errorCode === ErrorCode.ELECTION_NOT_NEEDED)
-    return result(partition, errorCode, "Its leader was elected meanwhile.")
+    return result(partition, errorCode, "The partition's leader was already elected.")
   if (errorCode !== ErrorCode.NONE) return result(partition, errorCode, election.refused)
   const done = yield* Effect.timeoutOption(elected(store, election, topicId, partition), timeoutMs)
   return done._tag === "Some"
@@ -132,7 +137,7 @@ const elected = (
     let unsubscribe = () => {}
     const look = () => {
       const found = store.image().topicById(topicId)?.partitions[partition]
-      // A topic that is gone needs no leader.
+      // A deleted topic needs no leader.
       if (found !== undefined && !isDone(found)) return
       unsubscribe()
       resume(Effect.void)
@@ -151,7 +156,7 @@ const unknownType = (electionType: number, asked: ElectLeadersRequest["topicPart
       result(
         partitionId,
         ErrorCode.INVALID_REQUEST,
-        `There is no election type ${electionType}: 0 is preferred, 1 unclean.`
+        `Unknown election type ${electionType}. Use 0 (preferred) or 1 (unclean).`
       )
     )
   }))
@@ -160,7 +165,7 @@ const unknownType = (electionType: number, asked: ElectLeadersRequest["topicPart
 const judge = (image: MetadataImage, topic: string, partitionId: number, electionType: number): PartitionResult => {
   const found = image.topic(topic)
   if (found === undefined) {
-    return result(partitionId, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `There is no topic '${topic}'.`)
+    return result(partitionId, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `The topic '${topic}' does not exist.`)
   }
   const partition = found.partitions[partitionId]
   if (partition === undefined) {
@@ -172,17 +177,17 @@ const judge = (image: MetadataImage, topic: string, partitionId: number, electio
 
 const preferred = ({ partition, leader, replicas }: PartitionImage): PartitionResult =>
   leader === replicas[0]
-    ? result(partition, ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica leads already.")
+    ? result(partition, ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is already the leader.")
     : result(
         partition,
         ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
-        `The preferred replica ${replicas[0]} cannot be made leader by this node.`
+        `This node cannot make the preferred replica ${replicas[0]} the leader.`
       )
 
 const unclean = ({ partition, leader }: PartitionImage): PartitionResult =>
   leader === -1
-    ? result(partition, ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "No replica can be made leader by this node.")
-    : result(partition, ErrorCode.ELECTION_NOT_NEEDED, "The partition has a leader.")
+    ? result(partition, ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "This node cannot make any replica the leader.")
+    : result(partition, ErrorCode.ELECTION_NOT_NEEDED, "The partition already has a leader.")
 
 const result = (partitionId: number, errorCode: ErrorCode, errorMessage: string | null): PartitionResult => ({
   partitionId,

@@ -1,12 +1,14 @@
 /**
- * IncrementalAlterConfigs (key 44): single keys of a topic, broker, group or client metrics subscription set, removed, or
- * changed as lists; and the level of this node's log. All changes of one resource apply, or none.
+ * IncrementalAlterConfigs (key 44): changes single config keys of a topic, broker, group or client metrics
+ * subscription, or this node's log level. The changes to one resource are atomic.
  *
- * Versions: 1 flexible. Operations: 0 SET, 1 DELETE, 2 APPEND, 3 SUBTRACT (lists only).
+ * Versions: v1 flexible. Operations: 0 SET, 1 DELETE, and for lists 2 APPEND and 3 SUBTRACT.
  *
- * Traps: a resource given twice, a key given twice, a SET of null and a broker key that is fixed at the start are
- * INVALID_REQUEST; APPEND never adds what is there already; `validateOnly` changes nothing. An operation that does not exist
- * is INVALID_REQUEST here, where Kafka answers UNKNOWN_SERVER_ERROR.
+ * Edge cases:
+ * - INVALID_REQUEST is returned for a duplicate resource, a duplicate key, a SET to null, and a read-only broker key.
+ * - An unknown operation also gets INVALID_REQUEST. Kafka returns UNKNOWN_SERVER_ERROR.
+ * - APPEND skips values that the list already has.
+ * - `validateOnly` changes nothing.
  */
 import { type ConfigsRequest, decideAlterConfigs } from "@chronik-effect/core/metadata/DecideConfigs.ts"
 import {

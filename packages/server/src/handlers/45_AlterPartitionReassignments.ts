@@ -1,11 +1,11 @@
 /**
- * AlterPartitionReassignments (key 45): give partitions other replicas, or return to the original ones (null replicas).
+ * AlterPartitionReassignments (key 45): starts a reassignment, or cancels one if the replicas are null.
  *
- * Versions: 1 `allowReplicationFactorChange`.
+ * Versions: v1 `allowReplicationFactorChange`.
  *
- * The answer tells that the metadata says it: whoever is the controller goes on with it, and ListPartitionReassignments says how far it
- * is. Asking for what is there is answered with NONE, as there is nothing to do. A node on its own moves no replicas: a set that would
- * need that is refused, not forgotten.
+ * Success means that the reassignment is recorded in the metadata. Any later controller continues it, and
+ * ListPartitionReassignments shows its progress. A request for the current assignment succeeds without doing anything.
+ * A standalone node cannot move replicas, and rejects any other assignment.
  * @see KIP-455, KIP-860
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
@@ -27,7 +27,7 @@ import { type MetadataError, MetadataStore } from "../metadata/MetadataStore.ts"
 import { refusalOf } from "../metadata/TopicCreation.ts"
 import type { Handler } from "./Handler.ts"
 
-/** As Kafka's tools call it; partition 0. */
+/** The name that Kafka's tools use for the metadata log, which is partition 0 of this topic. */
 const METADATA_TOPIC = "__cluster_metadata"
 
 interface Verdict {
@@ -88,7 +88,10 @@ const verdictOf = (error: MetadataError): Verdict => {
   return refused(errorCode as ErrorCode, message)
 }
 
-/** Fewer than the cluster would give the topic by itself: that is not wanted any more, or it would come again. */
+/**
+ * Lowers the topic's desired replication factor if the target has fewer replicas. Otherwise the controller would add
+ * the replicas back.
+ */
 const noteFewer = (store: MetadataStore["Service"], name: string, replicas: ReadonlyArray<number> | null) =>
   Effect.suspend(() => {
     const topic = store.image().topic(name)
@@ -100,11 +103,14 @@ const noteFewer = (store: MetadataStore["Service"], name: string, replicas: Read
 const NONE: Verdict = { errorCode: ErrorCode.NONE, errorMessage: null }
 const reasonOf = (errorCode: ErrorCode): string =>
   errorCode === ErrorCode.REQUEST_TIMED_OUT
-    ? "No controller has taken it up in time. One may still do so: look at what is under way before you ask again."
-    : "The controller does not begin it."
+    ? "No controller accepted the request in time, but one may still do so. List the reassignments in progress " + "before you retry."
+    : "The controller rejected the request."
 const refused = (errorCode: ErrorCode, errorMessage: string): Verdict => ({ errorCode, errorMessage })
 
-/** The metadata log's own participants are changed elsewhere (`cluster.standing`): here is only chosen who is to lead it. */
+/**
+ * Validates a reassignment of the metadata log, which only selects its leader. Its membership is changed through
+ * `cluster.standing`.
+ */
 const judgeLeader = (log: SharedLog | undefined, replicas: ReadonlyArray<number> | null): Verdict | OperatorOrder => {
   if (log === undefined) return NOT_HERE
   const { voters } = log.configuration()
@@ -115,11 +121,11 @@ const judgeLeader = (log: SharedLog | undefined, replicas: ReadonlyArray<number>
   const nodes = voters.map(({ node }) => node).join(", ")
   return refused(
     ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-    `Only a voter can lead the metadata (${nodes}), and ${wanted ?? "nobody"} is named.`
+    `The leader of the metadata log must be a voter (${nodes}), but the request names ${wanted ?? "no node"}.`
   )
 }
 
-/** What is wrong, or that nothing is to be done, or what the controller has to do. */
+/** Validates a reassignment. Returns an error, NONE if there is nothing to do, or the request for the controller. */
 const judge = (
   image: MetadataImage,
   config: BrokerConfig,
@@ -129,7 +135,7 @@ const judge = (
   mayChangeFactor: boolean
 ): Verdict | OperatorOrder => {
   const found = image.topic(topic)
-  if (found === undefined) return refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `There is no topic '${topic}'.`)
+  if (found === undefined) return refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `The topic '${topic}' does not exist.`)
   const partition = found.partitions[number]
   if (partition === undefined) {
     return refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `The topic '${topic}' has no partition ${number}.`)
@@ -146,17 +152,17 @@ const judge = (
   )
 }
 
-/** A cancellation that changes nothing, or that the controller would undo at once, is rejected. */
+/** Returns the error for a cancellation that would change nothing, or that the controller would undo immediately. */
 const notCancellable = (image: MetadataImage, partition: PartitionImage, wanted: number): Verdict | undefined => {
-  if (!isMoving(partition)) return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "It has no reassignment.")
+  if (!isMoving(partition)) return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "The partition has no reassignment in progress.")
   const original = originalOf(partition)
   if (isThere(partition, original)) {
-    return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, `It is already returning to its replicas ${original}.`)
+    return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, `The partition is already returning to its original replicas ${original}.`)
   }
   const cannot = (reason: string) =>
     refused(
       ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-      `It cannot return to the replicas ${original}: ${reason}. Reassign it to the replicas that you want instead.`
+      `The partition cannot return to its original replicas ${original}: ${reason}. Reassign it to the ` + "replicas that you want instead."
     )
   const gone = original.find((node) => !image.brokers.has(node) || isLeaving(image, node))
   if (gone !== undefined) return cannot(`node ${gone} is being removed or has been removed`)
@@ -168,17 +174,17 @@ const invalid = (image: MetadataImage, replicas: ReadonlyArray<number>): Verdict
   if (replicas.length === 0) return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, "The list of replicas is empty.")
   const twice = replicas.find((node, i) => replicas.indexOf(node) !== i)
   if (twice !== undefined) {
-    return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `The list of replicas names broker ${twice} twice.`)
+    return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `The list of replicas contains broker ${twice} twice.`)
   }
   const unknown = replicas.find((node) => !image.brokers.has(node))
   if (unknown === undefined) return undefined
   return refused(
     ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-    `The list of replicas names broker ${unknown}, which does not exist.`
+    `The list of replicas contains broker ${unknown}, which does not exist.`
   )
 }
 
-/** Where the partition is, or is on its way to. */
+/** Returns the target replicas during a reassignment, and the current replicas otherwise. */
 const placeOf = (partition: PartitionImage): ReadonlyArray<number> =>
   isMoving(partition) ? partition.target : partition.replicas
 
@@ -191,7 +197,7 @@ const factorChanged = (
   if (mayChangeFactor || replicas.length === now.length) return undefined
   return refused(
     ErrorCode.INVALID_REPLICATION_FACTOR,
-    `The partition has ${now.length} replicas, ${replicas.length} are asked for, and the request forbids that change.`
+    `The replication factor would change from ${now.length} to ${replicas.length}, but the request does not ` + "allow that."
   )
 }
 
@@ -202,4 +208,4 @@ const isThere = (partition: PartitionImage, replicas: ReadonlyArray<number>): bo
 
 const isMoving = ({ target }: PartitionImage): boolean => target.length > 0
 
-const NOT_HERE = refused(ErrorCode.INVALID_REQUEST, "This node does not move replicas: it is not part of a cluster.")
+const NOT_HERE = refused(ErrorCode.INVALID_REQUEST, "This node cannot reassign replicas because it is not part of a cluster.")

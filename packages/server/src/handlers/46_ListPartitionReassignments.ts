@@ -1,8 +1,7 @@
 /**
- * ListPartitionReassignments (key 46): the reassignments that are under way. Null topics asks for all of them.
+ * ListPartitionReassignments (key 46): lists the reassignments in progress. Null topics selects all of them.
  *
- * One version. Partitions without a reassignment, and those that do not exist, are left out. On a node on its own there are
- * none.
+ * Partitions that have no reassignment, or do not exist, are omitted. A standalone node has no reassignments.
  * @see KIP-455
  */
 import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"

@@ -1,9 +1,9 @@
 /**
- * OffsetDelete (key 47): forgets single committed offsets of a group (KIP-496).
+ * OffsetDelete (key 47): deletes individual committed offsets of a group (KIP-496).
  *
- * Version 0 is all there is, and it is not flexible. A partition that does not exist is refused here; the group is asked all
- * the same, since an error of the whole group leaves no topics in the answer. As in Kafka a topic is answered once, its
- * refused partitions first.
+ * There is only v0, which is not flexible. The handler rejects unknown partitions itself, but always calls the
+ * coordinator, because a group-level error replaces all topic results. As in Kafka, each topic appears once in the
+ * response, with its rejected partitions first.
  */
 import type { OffsetsToDelete } from "@chronik-effect/core/group/Commands.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -49,7 +49,7 @@ const split = (
   topics: OffsetDeleteRequest["topics"],
   image: MetadataImage
 ): {
-  /** By topic in the request's order: what is refused here. */
+  /** The partitions that the handler has rejected, by topic, in request order. */
   readonly answered: Map<string, Array<AnsweredPartition>>
   readonly existing: ReadonlyArray<OffsetsToDelete>
 } => {

@@ -1,12 +1,14 @@
 /**
- * DescribeClientQuotas (key 48): the quotas whose entity matches a filter.
+ * DescribeClientQuotas (key 48): returns the quotas whose entity matches a filter.
  *
- * Versions: 1 flexible. Each component of the filter names an entity type and how its name must match: 0 that name, 1 the
- * default, 2 whatever. `strict`: the entity has no type that the filter does not name; without it an empty filter matches
- * everything.
+ * Versions: v1 flexible.
  *
- * Kafka's order comes from hash maps and is not specified, but client test suites compare whole lists. The order here matches it in
- * the usual cases: an entity of one type precedes those of two, and values follow `KEY_ORDER`.
+ * Each filter component has an entity type and a match type: 0 an exact name, 1 the default, 2 any name. With `strict`,
+ * an entity matches only if it has no other types. Without it, an empty filter matches everything.
+ *
+ * Kafka's result order comes from hash maps and is unspecified, but client test suites compare whole lists. The order
+ * here matches Kafka's in the common cases: entities with one type come before entities with two, and values follow
+ * `KEY_ORDER`.
  * @see KIP-546
  */
 import type { ClientQuota, QuotaKey } from "@chronik-effect/core/metadata/ClientQuotas.ts"
@@ -44,7 +46,7 @@ export const make = Effect.gen(function* () {
         const found = [...HashMap.entries(store.image().clientQuotas)]
           .filter(([, quota]) => matches(quota, components, strict))
           .sort(([a, first], [b, second]) => first.entity.length - second.entity.length || (a < b ? -1 : 1))
-        // Kafka's message of a success is "", and null that of a failure to say anything.
+        // Kafka returns an empty message on success, not null.
         return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: "", entries: found.map(entryOf) }
       })
   }
@@ -59,20 +61,20 @@ const wrongFilter = (
   for (const { entityType, matchType, match } of components) {
     if (entityType === "") return invalid("A component of the filter has no entity type.")
     if (matchType < MatchType.EXACT || matchType > MatchType.SPECIFIED) {
-      return invalid(`There is no match type ${matchType}: 0 is a name, 1 the default, 2 whatever.`)
+      return invalid(`Unknown match type ${matchType}. Use 0 (exact name), 1 (default) or 2 (any name).`)
     }
-    if (matchType === MatchType.EXACT && match === null) return invalid("A match by name (type 0) needs the name.")
-    if (matchType !== MatchType.EXACT && match !== null) return invalid(`Match type ${matchType} takes no name.`)
-    if (seen.has(entityType)) return invalid(`The entity type ${entityType} is in the filter twice.`)
+    if (matchType === MatchType.EXACT && match === null) return invalid("Match type 0 (exact name) requires a name.")
+    if (matchType !== MatchType.EXACT && match !== null) return invalid(`Match type ${matchType} must not have a name.`)
+    if (seen.has(entityType)) return invalid(`The entity type ${entityType} appears twice in the filter.`)
     seen.add(entityType)
     if (!isEntityType(entityType)) {
       return {
         errorCode: ErrorCode.UNSUPPORTED_VERSION,
-        errorMessage: `The entity type '${entityType}' is not known: user, client-id and ip are.`
+        errorMessage: `Unknown entity type '${entityType}'. Use user, client-id or ip.`
       }
     }
   }
-  return seen.has("ip") && seen.size > 1 ? invalid("An ip is not combined with a user or a client-id.") : undefined
+  return seen.has("ip") && seen.size > 1 ? invalid("An ip cannot be combined with a user or a client-id.") : undefined
 }
 
 const matches = ({ entity }: ClientQuota, components: ReadonlyArray<Component>, strict: boolean): boolean => {

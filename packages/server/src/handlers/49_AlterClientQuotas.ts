@@ -1,10 +1,13 @@
 /**
- * AlterClientQuotas (key 49): set or remove quotas. All changes of one entity apply, or none.
+ * AlterClientQuotas (key 49): sets or removes quotas. The changes to one entity are atomic.
  *
- * Versions: 1 flexible. `validateOnly` judges and changes nothing.
+ * Versions: v1 flexible.
  *
- * Traps: of an entity that is named twice the first entry applies, and its answer says that there was another one; a key
- * that is named twice within an entry changes nothing. Removing what is not there, of any name, is no error.
+ * Edge cases:
+ * - If an entity is listed twice, the first entry is applied, and its result reports the duplicate.
+ * - An entry with a duplicate key changes nothing.
+ * - Removing a key that is not set is not an error, even if the key is unknown.
+ * - `validateOnly` changes nothing.
  * @see KIP-546, KIP-599 (controller_mutation_rate), KIP-612 (connection_creation_rate)
  */
 import { entityKey, type QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
@@ -24,7 +27,7 @@ import type { Handler } from "./Handler.ts"
 type Entry = AlterClientQuotasRequest["entries"][number]
 type EntryAnswer = AlterClientQuotasResponse["entries"][number]
 
-/** One answer: an entry, or the first of several that name one entity. */
+/** A validated entry, which gets one result. Duplicates of an entity share the first entry. */
 interface Judged {
   readonly entity: ReadonlyArray<AskedEntity>
   readonly apply: { readonly entity: QuotaEntity; readonly changes: ReadonlyArray<QuotaChange> } | undefined
@@ -66,11 +69,11 @@ const judgeAll = (entries: ReadonlyArray<Entry>): ReadonlyArray<Judged> => {
     }
     const before = byEntity.get(entityKey(named))
     if (before !== undefined) {
-      before.errorMessage = "The request names this entity twice; what comes after the first entry was left out."
+      before.errorMessage = "The request lists this entity more than once. All entries after the first were ignored."
       continue
     }
     const keys = new Set(ops.map(({ key }) => key))
-    const changes = keys.size < ops.length ? "The entry names a key twice." : changesOf(named, ops)
+    const changes = keys.size < ops.length ? "The entry lists a key twice." : changesOf(named, ops)
     const one: Judged = {
       entity: named.map(([entityType, entityName]) => ({ entityType, entityName })),
       apply: typeof changes === "string" ? undefined : { entity: named, changes },

@@ -1,10 +1,14 @@
 /**
- * DescribeUserScramCredentials (key 50): which users have SCRAM credentials, and of which kind. What is secret of them is in no answer.
+ * DescribeUserScramCredentials (key 50): lists users with their SCRAM mechanisms and iteration counts. It never returns
+ * secrets.
  *
- * Versions: flexible from 0.
+ * Versions: flexible from v0.
  *
- * Traps: null and an empty list ask for all users; a user without credentials is RESOURCE_NOT_FOUND, one that is named twice
- * DUPLICATE_RESOURCE, once. More than 10,000 named users are INVALID_REQUEST as a whole.
+ * Edge cases:
+ * - Null and an empty list both select all users.
+ * - A user without credentials gets RESOURCE_NOT_FOUND.
+ * - A user who is listed twice gets one result, with DUPLICATE_RESOURCE.
+ * - A request that lists more than 10,000 users fails with INVALID_REQUEST.
  */
 import { shown } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -33,7 +37,7 @@ export const make = Effect.gen(function* () {
         return Effect.succeed({
           throttleTimeMs: 0,
           errorCode: ErrorCode.INVALID_REQUEST,
-          errorMessage: `A request may name at most ${USERS_MAX} users, this one names ${times.size}.`,
+          errorMessage: `A request may list at most ${USERS_MAX} users, but this request lists ${times.size}.`,
           results: []
         })
       }

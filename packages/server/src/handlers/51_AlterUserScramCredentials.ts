@@ -1,11 +1,12 @@
 /**
- * AlterUserScramCredentials (key 51): users get passwords for SCRAM, other ones, or lose them.
+ * AlterUserScramCredentials (key 51): creates, replaces or deletes SCRAM credentials.
  *
- * Versions: flexible from 0.
+ * Versions: flexible from v0.
  *
- * Traps: the client sends the salted password, from which the stored keys are made here at once: it is in no log. All changes of one user
- * are made, or none. Unlike with Kafka a request may name several mechanisms of a user, as the examples for its tools do. Clients log in
- * anew where the other nodes know of it, a moment later.
+ * The client sends the salted password. The handler derives the stored keys from it immediately, so it never reaches a
+ * log. The changes to one user are atomic. Unlike in Kafka, a request may change several mechanisms of one user, as the
+ * examples for Kafka's tools do. Other nodes accept a new credential once they have applied it, shortly after the
+ * response.
  * @see KIP-554
  */
 import type { AlterScramCredentials } from "@chronik-effect/core/metadata/Command.ts"
@@ -36,7 +37,7 @@ interface Wrong {
 }
 
 type Changes = AlterScramCredentials["changes"]
-/** A user's changes, or why they cannot be. */
+/** A user's changes, or the reason why they are invalid. */
 type Judged = Changes | Wrong
 
 export const make = Effect.gen(function* () {
@@ -51,7 +52,7 @@ export const make = Effect.gen(function* () {
   const handler: Handler<AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse> = {
     api: AlterUserScramCredentialsApi,
     handle: (request) => {
-      // Now: the request's bytes are gone when this returns.
+      // Validate synchronously, because the request's bytes are released when this function returns.
       const judged = judgeAll(request)
       return Effect.map(
         Effect.forEach(judged, ([user, change]) => apply(user, change), { concurrency: "unbounded" }),

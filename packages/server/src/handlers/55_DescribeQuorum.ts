@@ -1,10 +1,12 @@
 /**
- * DescribeQuorum (key 55): the metadata log's participants, its leader, and how far each of them is.
+ * DescribeQuorum (key 55): returns the leader, voters and observers of the metadata log, and the progress of each. Only
+ * partition 0 of `__cluster_metadata` has a quorum.
  *
- * Versions: 1 times; 2 directory ids, messages and addresses. The one partition that has an answer is 0 of `__cluster_metadata`.
+ * Versions: v1 timestamps; v2 directory ids, error messages and endpoints.
  *
- * Only the leader knows how far everybody is, so others ask it, as a client of its own. Where it does not answer, a node tells
- * what it knows itself: the end of its own log, and -1, unknown, for the others. A node on its own is a quorum of one.
+ * Only the leader knows every replica's progress, so other nodes forward the request to it as a Kafka client. If the
+ * leader does not respond, a node returns its own view: its own log end offset, and -1 (unknown) for the others. A
+ * standalone node is a quorum of one.
  * @see KIP-595, KIP-836, KIP-853
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -28,9 +30,9 @@ type ReplicaState = NonNullable<PartitionAnswer["currentVoters"]>[number]
 
 const METADATA_TOPIC = "__cluster_metadata"
 const UNKNOWN = -1
-/** And addresses. */
+/** The first version with directory ids and endpoints. */
 const DIRECTORIES_FROM = 2
-/** Who asks under this name is answered by whom he asks: no question goes in circles. */
+/** The client id of forwarded requests. They are never forwarded again, which prevents loops. */
 const FORWARDER = "chronik-quorum"
 const LEADER_MS_MAX = 1_000
 
@@ -38,7 +40,7 @@ export const make = Effect.gen(function* () {
   const log = yield* MetadataLog
   const store = yield* MetadataStore
   const { nodeId } = yield* NodeConfig
-  // Not needed by a start.
+  // Imported lazily, because startup does not need it.
   const context = yield* Effect.context<NodeConfig>()
   const access = yield* Effect.cached(
     Effect.flatMap(
@@ -87,7 +89,7 @@ const askLeader = Effect.fnUntraced(function* (
   request: DescribeQuorumRequest,
   apiVersion: number
 ) {
-  // Not needed by a start.
+  // Imported lazily, because startup does not need it.
   const { connect } = yield* Effect.promise(() => import("../client/kafka/Connection.ts"))
   const { reach, ...access } = yield* makeAccess
   const { host, port } = reach(leader)
@@ -126,7 +128,7 @@ const unknown = (partitionIndex: number, apiVersion: number): PartitionAnswer =>
   ...(apiVersion < DIRECTORIES_FROM ? {} : { errorMessage: `Only partition 0 of ${METADATA_TOPIC} has a quorum.` })
 })
 
-/** Where clients reach the participants: they listen for each other elsewhere, and not in Kafka's protocol. */
+/** Returns the members' client endpoints. Their peer ports do not speak the Kafka protocol. */
 const nodesOf = ({ configuration }: QuorumState, store: MetadataStore["Service"]): DescribeQuorumResponse["nodes"] => {
   const members = new Set([...configuration.voters, ...configuration.learners].map(({ node }) => node))
   return allBrokerViews(store.image())

@@ -1,11 +1,12 @@
 /**
- * UpdateFeatures (key 57): change the level of features for the whole cluster.
+ * UpdateFeatures (key 57): changes feature levels for the whole cluster.
  *
- * Versions: 0 a flag allows downgrades; 1 upgrade types, and validation only; 2 one result for all. All updates of a request are
- * made or none: the first one that cannot be is the answer, and then there are no results of single features.
+ * Versions: v0 a flag allows downgrades; v1 upgrade types and `validateOnly`; v2 one result for all features.
  *
- * Unlike with Kafka `metadata.version` has one level: it tells clients which release this broker resembles, and says nothing of
- * what is stored.
+ * If any update is invalid, none is applied. The response then has the first error and no per-feature results.
+ *
+ * Unlike in Kafka, `metadata.version` is fixed. It tells clients which Kafka release this broker is compatible with,
+ * and says nothing about the storage format.
  * @see KIP-584, KIP-778, KIP-1022
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -49,7 +50,7 @@ export const make = (features: ReadonlyArray<Feature> = FEATURES) =>
           Effect.timeoutOrElse({
             duration: timeoutMs,
             orElse: () =>
-              Effect.succeed(answer(featureUpdates, ErrorCode.REQUEST_TIMED_OUT, "The metadata log took too long."))
+              Effect.succeed(answer(featureUpdates, ErrorCode.REQUEST_TIMED_OUT, "Timed out waiting for the metadata log."))
           }),
           Effect.catch((error) => Effect.succeed(answer(featureUpdates, ErrorCode.REQUEST_TIMED_OUT, error.message)))
         )
@@ -57,7 +58,7 @@ export const make = (features: ReadonlyArray<Feature> = FEATURES) =>
     return handler
   })
 
-/** Kafka's words where it refuses the same. */
+/** Returns the reason why an update is invalid, in Kafka's wording if Kafka has the same check. */
 const refusal = (
   features: ReadonlyArray<Feature>,
   levels: ReadonlyMap<string, number>,
@@ -78,7 +79,7 @@ const refusal = (
   }
   if (wanted > level && downgrades) return "Can't downgrade to a newer version."
   if (wanted !== level && name === FIXED) {
-    return `It stays at ${level}: that is the release of Apache Kafka that this broker resembles.`
+    return `The level is fixed at ${level}, which identifies the Apache Kafka release that this broker is compatible with.`
   }
   return undefined
 }

@@ -1,9 +1,9 @@
 /**
- * DescribeCluster (key 60): the cluster's id and its brokers, for admin clients.
+ * DescribeCluster (key 60): returns the cluster id and the brokers, for admin clients.
  *
- * Versions: flexible from 0; 1 endpoint type (1 brokers, 2 controllers); 2 fenced brokers on request.
+ * Versions: flexible from v0; v1 endpoint type (1 brokers, 2 controllers); v2 fenced brokers on request.
  *
- * Traps: controllers are not told on the Kafka listener (MISMATCHED_ENDPOINT_TYPE); authorized operations only when asked for.
+ * A request for controller endpoints gets MISMATCHED_ENDPOINT_TYPE. Authorized operations are included only on request.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {

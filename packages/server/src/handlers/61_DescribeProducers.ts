@@ -1,9 +1,10 @@
 /**
- * DescribeProducers (key 61): the producers that a partition remembers, for whoever looks for hanging transactions or wonders
- * about a sequence.
+ * DescribeProducers (key 61): returns the producer state of partitions, which helps to debug hanging transactions and
+ * sequence errors.
  *
- * One version. The last timestamp is when this node appended the producer's last batch. Without an open transaction its start is
- * -1, and so is the coordinator's epoch before the first marker. An impossible topic name is INVALID_TOPIC_EXCEPTION.
+ * The last timestamp is the time at which this node appended the producer's last batch. The transaction start offset is
+ * -1 without an open transaction, and the coordinator epoch is -1 before the first marker. An invalid topic name gets
+ * INVALID_TOPIC_EXCEPTION.
  * @see KIP-664
  */
 import type { ActiveProducer } from "@chronik-effect/core/log/ProducerState.ts"
@@ -21,7 +22,10 @@ import type { Handler } from "./Handler.ts"
 
 type Answer = DescribeProducersResponse["topics"][number]["partitions"][number]
 
-/** In the answer for one partition, which has no pages: of more producers any that many are shown. */
+/**
+ * The maximum number of producers returned per partition. The API has no pagination, so a partition with more returns
+ * an arbitrary subset.
+ */
 const PRODUCERS_MAX = 50_000
 
 export const make = Effect.gen(function* () {

@@ -1,8 +1,8 @@
 /**
- * UnregisterBroker (key 64): forget a broker that will not come back.
+ * UnregisterBroker (key 64): removes the registration of a broker that is permanently down.
  *
- * One version. A broker that lives is refused, as it would register again with its next heartbeat, and so is one that still has
- * replicas: they must be moved first. Kafka does neither.
+ * The request is rejected if the broker is up, because its next heartbeat would register it again. It is also rejected
+ * if the broker still has replicas, which must be reassigned first. Kafka has neither check.
  * @see KIP-500
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -28,7 +28,7 @@ export const make = Effect.gen(function* () {
     handle: ({ brokerId }) =>
       Effect.suspend(() => {
         if (store.image().brokers.get(brokerId)?.fenced === false) {
-          return Effect.succeed(answer(ErrorCode.INVALID_REQUEST, `Node ${brokerId} is alive: stop it first.`))
+          return Effect.succeed(answer(ErrorCode.INVALID_REQUEST, `Node ${brokerId} is up. Stop it first.`))
         }
         return store.propose({ _tag: "UnregisterNode", nodeId: brokerId }).pipe(
           Effect.map((result) =>

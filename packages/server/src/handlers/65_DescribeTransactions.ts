@@ -1,5 +1,5 @@
 /**
- * DescribeTransactions (key 65): state and partitions of transactions that this node coordinates.
+ * DescribeTransactions (key 65): returns the state and partitions of transactions that this node coordinates.
  * @see KIP-664
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

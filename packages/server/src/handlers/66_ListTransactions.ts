@@ -1,8 +1,8 @@
 /**
- * ListTransactions (key 66): the transactions that this node coordinates.
+ * ListTransactions (key 66): lists the transactions that this node coordinates.
  *
- * Versions: 1 only those that last longer than a time; 2 only those whose id matches a regular expression, in RE2's syntax like all that
- * clients send.
+ * Versions: v1 filter by minimum duration; v2 filter by a regular expression on the transactional id. Like all regular
+ * expressions from clients, it uses RE2 syntax.
  * @see KIP-664, KIP-994, KIP-1152
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

@@ -1,11 +1,11 @@
 /**
- * ConsumerGroupHeartbeat (key 68), consumer protocol (KIP-848): joins a group, stays in it, leaves it, and learns what to
- * consume. It never waits for other members; the answer comes when what it promises is committed.
+ * ConsumerGroupHeartbeat (key 68), consumer protocol (KIP-848): a member uses it to join, stay in or leave a group, and
+ * to receive its assignment. It never waits for other members, and responds when the resulting state is committed.
  *
- * Versions: 1 a regular expression as the subscription, and the member makes its own id (KIP-1082).
+ * Versions: v1 subscription by regular expression, and the member generates its own id (KIP-1082).
  *
- * `group.coordinator.rebalance.protocols` without "consumer" turns the protocol off, and so does level 0 of the feature
- * `group.version`: UNSUPPORTED_VERSION, as in Kafka.
+ * The protocol is disabled if `group.coordinator.rebalance.protocols` lacks "consumer" or the feature `group.version`
+ * is 0. Requests then get UNSUPPORTED_VERSION, as in Kafka.
  */
 import { consumerHeartbeatError } from "@chronik-effect/core/group/Commands.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -37,7 +37,7 @@ export const make = Effect.gen(function* () {
             requireMemberId: apiVersion >= MEMBER_ID_MANDATORY_FROM,
             uuid: groups.kafkaUuid()
           })
-        : Effect.succeed(consumerHeartbeatError(ErrorCode.UNSUPPORTED_VERSION, "The consumer protocol is turned off."))
+        : Effect.succeed(consumerHeartbeatError(ErrorCode.UNSUPPORTED_VERSION, "The consumer group protocol is disabled."))
       return Effect.map(answer, ({ _tag, assignment, ...result }) => ({
         throttleTimeMs: 0,
         ...result,

@@ -1,8 +1,11 @@
 /**
- * ConsumerGroupDescribe (key 69): state, members and assignments of groups of the consumer protocol (KIP-848).
+ * ConsumerGroupDescribe (key 69): returns the state, members and assignments of groups that use the consumer protocol
+ * (KIP-848).
  *
- * Versions: 1 type of each member, classic or consumer (KIP-1099). A group of another protocol is answered GROUP_ID_NOT_FOUND
- * with a message that says so: clients then ask DescribeGroups.
+ * Versions: v1 the type of each member, classic or consumer (KIP-1099).
+ *
+ * A group that uses another protocol gets GROUP_ID_NOT_FOUND with an explanation. Clients then fall back to
+ * DescribeGroups.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -25,7 +28,7 @@ export const make = Effect.gen(function* () {
 
   const describe = (groupId: string, operations: number) => {
     if (!servesConsumerGroups(metadata)) {
-      return Effect.succeed(refused(groupId, ErrorCode.UNSUPPORTED_VERSION, "The consumer protocol is turned off."))
+      return Effect.succeed(refused(groupId, ErrorCode.UNSUPPORTED_VERSION, "The consumer group protocol is disabled."))
     }
     if (groupId === "") return Effect.succeed(refused(groupId, ErrorCode.INVALID_GROUP_ID, null))
     return Effect.map(groups.describeConsumer(groupId), ({ errorCode, value }) => {

@@ -1,9 +1,10 @@
 /**
- * ListConfigResources (key 74, KIP-714 and KIP-1142): the names of what can be configured.
+ * ListConfigResources (key 74, KIP-714 and KIP-1142): lists the resources that can be configured.
  *
- * Versions: 0 client metrics subscriptions only; 1 by type: topics, brokers, their loggers, client metrics, groups.
+ * Versions: v0 client metrics subscriptions only; v1 filter by type (topic, broker, broker logger, client metrics,
+ * group).
  *
- * Traps: no types asks for all; a type that does not exist is UNSUPPORTED_VERSION and nothing is listed; a group or a
+ * An empty filter selects all types. An unknown type fails the request with UNSUPPORTED_VERSION. A group or
  * subscription is listed only if it has configs of its own.
  */
 import { ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
@@ -19,7 +20,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 
 const BROKER_LOGGER = 8
-/** In the order in which they are answered. */
+/** The resource types, in response order. */
 const TYPES: ReadonlyArray<number> = [
   ConfigResource.TOPIC,
   ConfigResource.BROKER,

@@ -1,11 +1,13 @@
 /**
- * DescribeTopicPartitions (key 75, KIP-966): topics page by page, in the order of their names. A cursor names the first topic
- * and partition of the next page.
+ * DescribeTopicPartitions (key 75, KIP-966): describes topics in pages, sorted by name. A cursor holds the first topic
+ * and partition of the next page. The request never creates a topic.
  *
- * Traps: an empty list asks for all topics; a page never has more than
- * `max.request.partition.size.limit` partitions whatever the client asks for; topics
- * before the cursor are left out; where topics are named the cursor's must be one of them (INVALID_REQUEST for each); where
- * all are asked for, a cursor at a topic that is gone goes on with the next one. It never creates a topic.
+ * Edge cases:
+ * - An empty list selects all topics.
+ * - A page has at most `max.request.partition.size.limit` partitions, whatever limit the client sets.
+ * - Topics before the cursor are omitted.
+ * - If the request lists topics, the cursor's topic must be among them. Otherwise every topic gets INVALID_REQUEST.
+ * - If the request selects all topics and the cursor's topic was deleted, the page starts at the next topic.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { isInternalTopic, topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
@@ -43,12 +45,12 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-/** Whether the cursor, if there is one, is a place among what was asked for. */
+/** Whether the cursor is absent or points into the requested topics. */
 const isPlace = ({ cursor, topics }: DescribeTopicPartitionsRequest): boolean =>
   cursor === null ||
   (cursor.partitionIndex >= 0 && (topics.length === 0 || topics.some(({ name }) => name === cursor.topicName)))
 
-/** Names of the page's candidates: sorted, each once, from the cursor on. */
+/** Returns the candidate topic names for the page: sorted, without duplicates, starting at the cursor. */
 const namesOf = (request: DescribeTopicPartitionsRequest, image: MetadataImage): ReadonlyArray<string> => {
   const named = request.topics.map(({ name }) => name)
   const all = named.length > 0 ? named : Array.from(image.topics(), (topic) => topic.name)

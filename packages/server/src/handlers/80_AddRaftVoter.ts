@@ -1,9 +1,10 @@
 /**
- * AddRaftVoter (key 80): let a node vote on the metadata, which takes it into the cluster where it was not part of it.
+ * AddRaftVoter (key 80): makes a node a voter of the metadata log, and adds it to the cluster if it is not a member
+ * yet.
  *
- * Versions: 1 `ackWhenCommitted`, which changes nothing here: the answer always waits.
+ * Versions: v1 `ackWhenCommitted`, which has no effect because the response always waits for the commit.
  *
- * The node is found by its id: it says itself where it listens, so the listeners of the request are not looked at.
+ * The node is identified by its id and announces its own address, so the listeners in the request are not used.
  * @see KIP-853
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

@@ -1,7 +1,8 @@
 /**
- * RemoveRaftVoter (key 81): a node votes on the metadata no longer. It stays in the cluster with all that it has, and goes on listening.
+ * RemoveRaftVoter (key 81): turns a voter of the metadata log into an observer. The node stays in the cluster and keeps
+ * its replicas.
  *
- * One version. The voter is named with its data directory: one that has come back with another disk is another one.
+ * A voter is identified by its node id and directory id, so a node that returns with a new disk is a different voter.
  * @see KIP-853
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -16,7 +17,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { changeStanding, otherCluster, told, voterIn } from "../metadata/VoterOrders.ts"
 import type { Handler } from "./Handler.ts"
 
-/** The request names no time. */
+/** The request has no timeout field. */
 const PATIENCE_MS = 10_000
 
 export const make = Effect.gen(function* () {
@@ -30,7 +31,8 @@ export const make = Effect.gen(function* () {
         const other = otherCluster(clusterId, store.image().clusterId)
         if (other !== undefined) return Effect.succeed(other)
         const known = voters.some(({ node, directoryId }) => node === voterId && directoryId === voterDirectoryId)
-        // Without the last one nothing of the metadata could be changed. Kafka says it in the same words.
+        // The last voter cannot be removed, because the metadata could never change again. Kafka uses the same message
+        // for both cases.
         if (!known || voters.length === 1) {
           const { voter, set } = voterIn({ node: voterId, directoryId: voterDirectoryId }, voters)
           return Effect.succeed(told(ErrorCode.VOTER_NOT_FOUND, `Cannot remove voter ${voter} from ${set}`))

@@ -1,4 +1,7 @@
-/** ACLs and filters between the messages of the three ACL APIs and the authorizer's own form, and what is wrong with them. */
+/**
+ * Converts ACLs and filters between the wire format of the three ACL APIs and the authorizer's types, and validates
+ * them.
+ */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
 import {
@@ -14,17 +17,20 @@ import {
 import { parsePrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Result } from "effect"
 
-/** That code means "there is nothing to administer here", so tools that look for ACLs go on. */
+/** The error without an authorizer. Tools treat SECURITY_DISABLED as "no ACLs to manage" and continue. */
 export const NO_AUTHORIZER = {
   errorCode: ErrorCode.SECURITY_DISABLED,
-  errorMessage: "This broker has no authorizer, so it has no ACLs: everybody may do everything."
+  errorMessage: "This broker has no authorizer, so it has no ACLs and all operations are allowed."
 }
 
 const UNKNOWN = 0
 
-/** The code 0 of an enumeration says "unknown": Kafka ends the connection of who sends it, and takes codes it does not know. */
+/**
+ * Throws if any code is 0 (UNKNOWN), which closes the connection. Kafka does the same, but keeps the connection for
+ * other codes that it does not recognize.
+ */
 export const refuseUnknown = (...codes: ReadonlyArray<number>): void => {
-  if (codes.includes(UNKNOWN)) throw new ProtocolError("an ACL has the code 0 (unknown) where a value is needed")
+  if (codes.includes(UNKNOWN)) throw new ProtocolError("an ACL field that needs a value has the code 0 (UNKNOWN)")
 }
 
 export interface AclFields {
@@ -72,7 +78,7 @@ export const filterOfFields = (fields: FilterFields): AclFilter => ({
 const isOneOf = (codes: Readonly<Record<string, number>>, code: number): boolean =>
   Object.values(codes).includes(code) && code > ResourceType.ANY
 
-/** Why there can be no such ACL, in Kafka's order and mostly its words. */
+/** Returns the reason why an ACL is invalid. The checks follow Kafka's order and mostly its wording. */
 export const aclProblem = (acl: Acl): string | undefined => {
   const { resourceType, resourceName, patternType, principal, operation, permission } = acl
   if (resourceType === ResourceType.CLUSTER && resourceName !== CLUSTER_NAME) {

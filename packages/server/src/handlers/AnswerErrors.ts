@@ -1,15 +1,15 @@
 /**
- * Error codes in answers of any API: Kafka puts them where they belong, at the top or with a topic, a partition or whatever else is
- * listed.
+ * Finds error codes in a response of any API. Depending on the API, a code is at the top level or in a list of topics,
+ * partitions or other entries.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 
-/** How much of a long list is looked through. */
+/** How many entries of a list are scanned. */
 const LOOKED_AT_MAX = 100
-/** Lists in lists: partitions of topics. */
+/** How deep nested lists are scanned: topics, then partitions. */
 const DEPTH = 2
 
-/** The first error that fits, or NONE. */
+/** Returns the first error code that matches the predicate, or NONE. */
 export const firstErrorIn = (
   answer: unknown,
   fits: (errorCode: number) => boolean = () => true,

@@ -1,8 +1,8 @@
 /**
- * Spreads the making of answers over rounds of the event loop. A thousand readers whose requests come in the same round would
- * otherwise have all their answers in memory before the first one is sent.
+ * Limits the response bytes that are built per event-loop iteration. Without the limit, 1,000 fetches that arrive
+ * together would all have their responses in memory before the first is sent.
  *
- * It deliberately knows nothing of requests: who asks first is served first.
+ * The budget deliberately knows nothing about requests, and serves its callers in arrival order.
  */
 import type { Turn } from "../io/Turn.ts"
 
@@ -22,7 +22,7 @@ export class AnswerRounds {
     return this.#bytes < ROUND_BYTES_MAX && this.#waiting.length === 0
   }
 
-  /** Runs `look` now, or in its turn when this round has answered enough. */
+  /** Runs `look` now, or in a later iteration if the budget of this iteration is used up. */
   run(look: () => void): void {
     if (this.hasRoom) look()
     else this.#waiting.push(look)

@@ -1,7 +1,8 @@
 /**
- * Which client quotas may be set: entities, keys and values, as Kafka judges them.
+ * Validates the entities, keys and values of client quotas by Kafka's rules.
  *
- * Differences, on purpose: an address is a literal, since nobody resolves names here; a value is a finite number.
+ * There are two deliberate differences: an ip must be a literal address, because the broker does not resolve names, and
+ * a value must be finite.
  */
 import {
   QUOTA_KEYS,
@@ -25,30 +26,32 @@ export interface AskedChange {
 
 const INT_MAX = 2 ** 31 - 1
 const LONG_END = 2 ** 63
-/** Kafka takes what is this close to a whole number for one. */
+/** Kafka accepts a value this close to an integer as an integer. */
 const FRACTION_MAX = 1e-6
 
 export const isEntityType = (type: string): type is QuotaEntityType =>
   type === "user" || type === "client-id" || type === "ip"
 
-/** The entity, or what is wrong with it. Of a type that is named twice the last one counts. */
+/** Returns the entity, or an error message. If a type is listed twice, the last entry wins. */
 export const entityOf = (asked: ReadonlyArray<AskedEntity>): QuotaEntity | string => {
   if (asked.length === 0) return "A quota needs an entity: a user, a client-id, both, or an ip."
   const parts = new Map<QuotaEntityType, string | null>()
   for (const { entityType, entityName } of asked) {
-    if (!isEntityType(entityType)) return `The entity type '${entityType}' is not known: user, client-id and ip are.`
-    if (entityName === "") return `An empty name of a ${entityType} is not possible; null is the default.`
+    if (!isEntityType(entityType)) return `Unknown entity type '${entityType}'. Use user, client-id or ip.`
+    if (entityName === "") return `The ${entityType} name must not be empty. Use null for the default.`
     parts.set(entityType, entityName)
   }
   const ip = parts.get("ip")
   if (ip !== undefined) {
-    if (parts.size > 1) return "An ip is not combined with a user or a client-id."
+    if (parts.size > 1) return "An ip cannot be combined with a user or a client-id."
     if (ip !== null && !isAddress(ip)) return `'${ip}' is not an IP address.`
   }
   return sortedEntity([...parts])
 }
 
-/** Changes as the metadata log takes them, or what is wrong with one. Keys that are removed need not exist. */
+/**
+ * Returns the changes in the metadata log's format, or an error message. A key that is being removed is not validated.
+ */
 export const changesOf = (
   entity: QuotaEntity,
   asked: ReadonlyArray<AskedChange>
@@ -65,7 +68,7 @@ export const changesOf = (
 const wrongValue = (entity: QuotaEntity, key: string, value: number): string | undefined => {
   const byAddress = entity[0]?.[0] === "ip"
   if (!isQuotaKey(key) || byAddress !== (key === "connection_creation_rate")) {
-    return `The entity has no quota '${key}'.`
+    return `'${key}' is not a valid quota for this entity.`
   }
   if (!(value > 0)) return `The quota ${key} must be greater than 0.`
   if (!Number.isFinite(value)) return `The quota ${key} must be a finite number.`
@@ -82,7 +85,7 @@ const OCTET = "(25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)"
 const IPV4 = new RegExp(`^${OCTET}(\\.${OCTET}){3}$`)
 const GROUP = /^[0-9a-f]{1,4}$/i
 
-/** Dotted decimals, or groups of hexadecimal digits with at most one gap. */
+/** Whether the text is an IPv4 or IPv6 literal. */
 const isAddress = (text: string): boolean => IPV4.test(text) || isIpv6(text)
 
 const isIpv6 = (text: string): boolean => {

@@ -1,8 +1,9 @@
 /**
- * Which replica a consumer is to read from (KIP-392): one in its own rack, if there is one that has what the consumer wants next.
+ * Selects the replica that a consumer should read from (KIP-392): a replica in the consumer's rack that has the
+ * requested offset, if there is one.
  *
- * Only where `replica.selector.class` says so, as with Apache Kafka. The name is that of its class, so that a configuration can be
- * taken over; others there are none.
+ * As in Kafka, `replica.selector.class` enables this. It takes Kafka's class name, so that existing configurations
+ * work. No other selector is supported.
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -10,12 +11,12 @@ import type { Partition } from "../replication/Partition.ts"
 
 const BY_RACK = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
-/** The node to read from instead of the partition's leader, this one; -1: none. */
+/** Returns the node to read from instead of this leader, or -1 to stay with the leader. */
 type Closest = (partition: Partition, offset: number) => number
 
 const leader: Closest = () => -1
 
-/** For a client's rack. */
+/** Returns a function that creates the selector for a client's rack. */
 export const closestReplicas = (broker: BrokerConfig, image: () => MetadataImage): ((rack: string) => Closest) => {
   if (broker.text("replica.selector.class") !== BY_RACK) return () => leader
   return (rack) => (rack === "" ? leader : (partition, offset) => closest(image(), partition, offset, rack))

@@ -1,8 +1,9 @@
 /**
- * For answers that send a client elsewhere: who leads now, and where he listens. It spares the client a Metadata request.
+ * Leader hints for responses that redirect a client: the current leader and its endpoint, which save the client a
+ * Metadata request.
  *
- * One of these is made for each answer that needs it, and gathers the addresses of the leaders that it was asked for. While a
- * partition has no leader nothing is told.
+ * Each response that needs hints creates one instance, which collects the endpoints of the leaders that were looked up.
+ * A partition without a leader gets no hint.
  * @see KIP-951
  */
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -25,13 +26,13 @@ export class CurrentLeaders {
   readonly #listener: string
   readonly #endpoints = new Map<number, NodeEndpoint>()
 
-  /** `listener`: the one that the client has come by. */
+  /** `listener` is the listener that the client connected through. */
   constructor(image: MetadataImage, listener: string) {
     this.#image = image
     this.#listener = listener
   }
 
-  /** A topic has a name or an id, as the request's version says. */
+  /** Returns the partition's leader. The topic has either a name or an id, depending on the request version. */
   of(topic: { readonly name: string; readonly topicId: string }, partition: number): CurrentLeader | undefined {
     return this.#leaderOf(this.#image.topic(topic.name) ?? this.#image.topicById(topic.topicId), partition)
   }

@@ -1,14 +1,16 @@
 /**
- * What stands behind the listener: finds the handler of a request, decodes, runs, encodes, answers.
+ * The request dispatcher behind the Kafka listener: finds a request's handler, decodes the body, runs the handler and
+ * sends the encoded response.
  *
- * An API or version that is not served closes the connection, as Kafka does; ApiVersions alone answers for every version,
- * since it is how a client learns. A body that does not parse closes the connection with the reason. Handlers of records
- * work in the socket's callback; all others are forked, so that one that waits (a create, a join) holds up nobody, and the
- * connection puts their answers into order.
+ * An unsupported API or version closes the connection, as in Kafka. Only ApiVersions responds to every version, because
+ * clients use it to discover the supported versions. A body that cannot be parsed also closes the connection, with the
+ * reason in the log. Produce and Fetch run in the socket callback. All other handlers run in their own fiber, so that a
+ * handler that waits (such as CreateTopics or JoinGroup) blocks nothing. The connection puts the responses back in
+ * request order.
  *
- * An answer that tells its client to pause (`throttleTimeMs`) mutes the connection for that time, whoever decided it. While a
- * quota of processor time is set, the time of each request's synchronous part is charged to its client: that is where a
- * request costs others something, since what is forked only waits.
+ * A response with a `throttleTimeMs` mutes the connection for that time, whichever quota caused it. While a CPU time
+ * quota is set, the client is charged for the synchronous part of each request. Only that part delays other clients,
+ * because the forked part merely waits.
  */
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
@@ -28,7 +30,7 @@ import { bodyOf } from "./RequestBody.ts"
 export interface Handlers {
   readonly hot: ReadonlyArray<HotHandler>
   readonly forked: ReadonlyArray<AnyHandler>
-  /** Answers whatever version was asked for. */
+  /** The ApiVersions handler, which responds to every version. */
   readonly apiVersions: AnyHandler
 }
 
@@ -55,7 +57,7 @@ const make = Effect.fnUntraced(function* <E, R>(handlers: Effect.Effect<Handlers
     if (quick?.api.serves(apiVersion) === true) return attempt(request, quick.handleHot)
     const handler = byKey[apiKey]
     const known = quick ?? handler
-    if (known === undefined) return request.close(unserved(request, `the API key ${apiKey}`))
+    if (known === undefined) return request.close(unserved(request, `API key ${apiKey}`))
     if (handler !== undefined && (handler === apiVersions || handler.api.serves(apiVersion))) {
       return attempt(request, () => run(answer(handler, request, quotas, measures, recorder)))
     }
@@ -77,23 +79,28 @@ const make = Effect.fnUntraced(function* <E, R>(handlers: Effect.Effect<Handlers
 })
 
 const unserved = (request: Request, what: string): string =>
-  `${what} of client ${request.clientId ?? "(unnamed)"} is not served here; ApiVersions says what is`
+  `${what}, requested by client ${request.clientId ?? "(unnamed)"}, is not supported; ApiVersions lists the ` + "supported APIs and versions"
 
-/** Many clients are told by a copied setting to speak to a broker of long ago, and then say nothing but "timeout". */
+/**
+ * Returns a hint for a version that is too old. Many clients have a copied setting that pins an old broker version, and
+ * then report only a timeout.
+ */
 const olderBrokers = (api: AnyHandler["api"], version: number): string =>
   version >= 0 && version < api.maxVersion
-    ? ". Kafka 4 has dropped it too: use a newer client, or leave out its setting for an older broker " +
-      "(api_version, broker.version.fallback, protocolVersion)"
+    ? ". Kafka 4 does not support it either: use a newer client, or remove the client setting that pins an older " + "broker version (api_version, broker.version.fallback, protocolVersion)"
     : ""
 
-/** A body that does not parse is the client's mistake, anything else is ours; both end this connection only. */
+/**
+ * Runs `work`, and closes the connection if the body cannot be parsed. Any other exception is a broker bug and is
+ * rethrown; it too closes only this connection.
+ */
 const attempt = (request: Request, work: (request: Request) => void): void => {
   try {
     work(request)
   } catch (cause) {
     if (!(cause instanceof ProtocolError)) throw cause
     request.close(
-      `the request of API key ${request.apiKey} version ${request.apiVersion} does not parse: ${cause.message}`
+      `cannot parse a request with API key ${request.apiKey}, version ${request.apiVersion}: ${cause.message}`
     )
   }
 }
@@ -117,7 +124,7 @@ const answer = (
     host: request.connection.host,
     listener: request.connection.listener
   }
-  // Kafka: an ApiVersions of a version that we do not know is answered without a look at its body.
+  // As in Kafka, the body of an ApiVersions request with an unknown version is ignored.
   const known = handler.api.serves(request.apiVersion)
   const body: unknown = known ? codecOf(handler.api.request, version).decode(bodyOf(request)) : {}
   const respond = (told: object): void => {
@@ -130,20 +137,24 @@ const answer = (
     recorder.answered(request, now, errorCode, begunMicros, askedMicros, toldMicros, askedOf, 0, -1, -1, -1)
   }
   return handler.handle(body as never, context).pipe(
-    // The encoding is inside: a value that does not fit its field must end this connection, not a fiber in silence.
+    // Encode before `catchCause`, so that a value that does not fit its field closes the connection instead of silently
+    // ending the fiber.
     Effect.map((value) => throttled(value as Throttled, request, quotas)),
     Effect.map((told) => respond(told)),
     Effect.provideService(RequestStages, stages),
     Effect.catchCause((cause) => {
-      request.close(`the handler of ${handler.api.name} failed; this is a defect of the broker, please report it`)
+      request.close(`the ${handler.api.name} handler failed because of a bug in the broker; please report it`)
       return Cause.hasInterruptsOnly(cause)
         ? Effect.void
-        : Effect.logError(`The handler of ${handler.api.name} failed: ${Cause.pretty(cause)}`)
+        : Effect.logError(`The ${handler.api.name} handler failed: ${Cause.pretty(cause)}`)
     })
   )
 }
 
-/** Nearly every answer has the field; the few that have none cannot tell, and their connections are muted all the same. */
+/**
+ * A response that may have a throttle time. The few responses without the field cannot report it, but their connections
+ * are still muted.
+ */
 interface Throttled {
   readonly throttleTimeMs?: number
 }
