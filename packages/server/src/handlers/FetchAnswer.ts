@@ -1,11 +1,13 @@
 /**
- * The answer to a fetch, made of looks: which partitions it names, and in what pieces their records go out.
+ * Builds the response to a fetch from its partition reads: which partitions it includes, and which buffers carry their
+ * records.
  *
- * **Bytes** answers are views of the commit ring or of pooled read buffers, pinned by leases that the connection releases
- * when the kernel has taken them. Runs of small batches are copied into one piece instead: a system call that gathers a
- * thousand slices costs more than the copy. So is an answer that would keep much larger buffers from their pool while others
- * wait for one: a reader that takes nothing costs the bytes that it asked for, not the buffers that they were read into.
- * @see KIP-227 (what an incremental answer names)
+ * Records are normally views of the commit ring or of pooled read buffers. Leases pin that memory until the connection
+ * has handed the bytes to the kernel. In two cases the records are copied into a single buffer instead:
+ * - They are many small slices. A system call that gathers 1,000 slices costs more than the copy.
+ * - They would pin much larger pooled buffers while buffers are scarce. A client that does not read its response then
+ *   holds only the bytes that it requested.
+ * @see KIP-227 (the partitions in an incremental response)
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
@@ -22,28 +24,28 @@ import { FetchSpans } from "./FetchSpans.ts"
 type TopicAnswer = Partially<FetchResponse["responses"][number]>
 type PartitionAnswer = NonNullable<TopicAnswer["partitions"]>[number]
 
-/** Below this mean size the slices of an answer are copied into one piece. */
+/** Slices are copied into one buffer if their mean size is at most this. */
 const GATHERED_SLICE_BYTES_MAX = 8 * 1024
 
 export interface FetchAnswer {
   readonly responses: ReadonlyArray<TopicAnswer>
-  /** Owned by whoever has the answer now. */
+  /** The leases on the records' memory. The caller must release them. */
   readonly leases: ReadonlyArray<Lease>
-  /** Some of the records are stand-ins: it must be answered by this. */
+  /** Set if some records are placeholders for file spans. The response must then be sent through this object. */
   readonly spans: FetchSpans | undefined
-  /** Of records. */
+  /** The total size of the records. */
   readonly bytes: number
-  /** The first one of a partition. */
+  /** The first partition error, or NONE. */
   readonly errorCode: ErrorCode
 }
 
-/** Whether the client is better off with another node: it has the wrong one, or an old idea of who leads. */
+/** Whether the client should be redirected, because it contacted the wrong node or has a stale leader epoch. */
 export const isLedElsewhere = ({ errorCode }: Look): boolean =>
   errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER || errorCode === ErrorCode.FENCED_LEADER_EPOCH
 
 /**
- * Takes over the leases of `looks`, and notes in the session what is told. `leaders` says who leads what was looked for in vain;
- * undefined where the answer has no field for it.
+ * Builds the response. Takes ownership of the leases in `looks`, and records in the session what was sent. `leaders`
+ * supplies the leader hints, and is undefined if the response needs none or has no field for them.
  */
 export const answerWith = (
   looks: ReadonlyArray<Look>,
@@ -87,8 +89,8 @@ export const answerWith = (
 }
 
 /**
- * Compaction or a new log start has taken aborted transactions away since this was read: nobody can tell any more which of its records
- * were theirs. The client asks again, and finds the log without them.
+ * Whether compaction or a new log start offset has removed aborted transactions since the read. The aborted records in
+ * the read can then no longer be identified, so the read is dropped. The client fetches again and gets the cleaned log.
  */
 const isOutdated = ({ partition, cleanings }: Look): boolean =>
   partition !== undefined && partition.store.producers.transactions.cleanings !== cleanings
@@ -98,7 +100,10 @@ const withoutRecords = (look: Look): Look => {
   return { ...look, read: undefined }
 }
 
-/** KIP-227: what an incremental answer must name. An error is news each time, and so is its end. */
+/**
+ * Whether an incremental response must include the partition (KIP-227). An error is sent every time, and so is the
+ * first result after an error.
+ */
 const isNews = ({ target, errorCode, diverging, closerNode, read, partition }: Look): boolean =>
   errorCode !== ErrorCode.NONE ||
   target.toldError ||
@@ -114,7 +119,7 @@ const remember = ({ target, errorCode, partition }: Look): void => {
   target.toldLogStartOffset = partition?.logStartOffset ?? -1
 }
 
-/** The records as they go into the answer. Leases that these need are added to `leases`, all others end here. */
+/** Returns the records for the response. Adds the leases that they still need to `leases`, and releases all others. */
 const recordsOf = ({ partition, read }: Look, leases: Array<Lease>): Uint8Array | RecordSlices => {
   if (read === undefined || partition === undefined) return EMPTY
   const { slices } = read
@@ -133,13 +138,16 @@ const recordsOf = ({ partition, read }: Look, leases: Array<Lease>): Uint8Array 
   return whole
 }
 
-/** Whether the answer would fill less than half of the buffers that it keeps, and half of the pool is out already. */
+/** Whether the records fill less than half of the buffers that they pin, while half of the pool is already in use. */
 const pinsTooMuch = (read: Read, partition: Partition): boolean =>
   partition.store.context.buffers.scarce && read.bytes < read.pinnedBytes / 2
 
 const EMPTY = new Uint8Array(0)
 
-/** Readers of committed records leave out what these wrote from their first offset to their marker. */
+/**
+ * Returns the aborted transactions in the read. A read_committed consumer skips their records, from the first offset to
+ * the abort marker.
+ */
 const abortedIn = ({ target, partition, read }: Look) => {
   const transactions = partition?.store.producers.transactions
   if (transactions === undefined || transactions.isEmpty || read === undefined || read.bytes === 0) return []
@@ -158,7 +166,8 @@ const answerOf = (look: Look, records: Uint8Array | RecordSlices, committedOnly:
     lastStableOffset: known ? partition.lastStableOffset : -1,
     logStartOffset: known ? partition.logStartOffset : -1,
     divergingEpoch: diverging,
-    // As Kafka: a partition that is not here has none, one that gives no records says nothing of them.
+    // As in Kafka: an empty list for a partition that is not hosted here, and null for other errors and for a diverging
+    // epoch.
     abortedTransactions:
       partition === undefined || (committedOnly && known && diverging === undefined) ? abortedIn(look) : null,
     preferredReadReplica: closerNode,

@@ -1,8 +1,8 @@
 /**
- * One look at the partitions that a fetch names: what may be read there now, or what is wrong.
+ * Reads the partitions of a fetch once, and returns the available records or an error for each partition.
  *
- * A look holds leases on the bytes that it found until they are answered or released. It changes nothing, and it does not
- * decide whether to wait.
+ * A result holds leases on its bytes until they are sent or released. Reading changes no state and does not decide
+ * whether the fetch waits.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
@@ -14,35 +14,41 @@ import type { Refusal } from "./access/RecordAccess.ts"
 import type { FetchTarget } from "./FetchSessions.ts"
 import { endOfEpoch, leaderEpochError } from "./LeaderEpochCheck.ts"
 
-/** What was found in one partition. */
+/** The result of reading one partition. */
 export interface Look {
   readonly target: FetchTarget
   readonly errorCode: ErrorCode
   readonly partition: Partition | undefined
   readonly read: Read | undefined
   readonly diverging: { readonly epoch: number; readonly endOffset: number } | undefined
-  /** The node that the client is to read from instead of this one (KIP-392); -1: none. */
+  /** The preferred read replica (KIP-392), or -1 if the client should stay with this node. */
   readonly closerNode: number
-  /** Of `TransactionTable`, when it was read. */
+  /** The `TransactionTable`'s count of cleanings at the time of the read. */
   readonly cleanings: number
-  /** What it counts towards `min.bytes`; infinite when there is a reason to answer at once. */
+  /** The bytes that count toward `min.bytes`. Infinite if the fetch must be completed immediately. */
   readonly counts: number
 }
 
-/** How a request is to be looked at. */
+/** The options for reading the partitions of one request. */
 export interface Looking {
   readonly partitions: Partitions["Service"]
   readonly runFork: (effect: Effect.Effect<void>) => void
   readonly byId: boolean
-  /** Followers answer, too, and whoever leads sends a client to the closest of them: undefined for versions that know nothing of it. */
+  /**
+   * Selects the preferred read replica. If it is set, followers serve fetches too. Undefined for request versions
+   * before KIP-392.
+   */
   readonly closest: ((partition: Partition, offset: number) => number) | undefined
   readonly committedOnly: boolean
   readonly maxBytes: number
-  /** Undefined: everybody may read everything. */
+  /** Creates the authorization check for one read. Undefined without an authorizer. */
   readonly refusals: (() => Refusal) | undefined
 }
 
-/** KIP-74: in the order of the request, within `maxBytes` but for the first batch that there is. `spans`: records may stay in their files. */
+/**
+ * Reads the partitions in request order, up to `maxBytes` in total. The first batch may exceed the limit (KIP-74). With
+ * `spans`, records may be returned as file spans instead of being read.
+ */
 export const lookAll = (looking: Looking, targets: ReadonlyArray<FetchTarget>, spans = false): ReadonlyArray<Look> => {
   const looks: Array<Look> = []
   let left = looking.maxBytes
@@ -71,13 +77,14 @@ const lookAt = (looking: Looking, target: FetchTarget, left: number, first: bool
   if (closerNode !== -1) {
     return { ...found(target, partition, undefined, undefined, Number.POSITIVE_INFINITY), closerNode }
   }
-  // A place beyond the end is told where the logs part, when the client says which epoch it comes from.
+  // Check for divergence first, so that a client that sent its last fetched epoch learns where the logs diverge instead
+  // of getting an out-of-range error.
   const diverging = divergence(target, partition)
   if (diverging !== undefined) return found(target, partition, undefined, diverging, Number.POSITIVE_INFINITY)
   const { fetchOffset } = target
   if (fetchOffset > partition.logEndOffset) return failed(target, partition, beyondEnd(partition))
   const readable = looking.committedOnly ? partition.lastStableOffset : partition.highWatermark
-  // What a follower has heard of may still wait for room in its log.
+  // A follower may know of committed records that are still waiting for space in its log.
   const end = partition.leads ? readable : Math.min(readable, partition.store.logEndOffset)
   if (fetchOffset >= end || (left <= 0 && !first)) return found(target, partition, undefined, undefined, 0)
   try {
@@ -98,25 +105,29 @@ const partitionOf = ({ partitions, byId }: Looking, target: FetchTarget): Partit
   return byId ? partitions.readableById(topicId, partition) : partitions.readable(topic, partition)
 }
 
-/** A follower may not have it yet: a client that is told that there is no such offset would begin anew somewhere else. */
+/**
+ * Returns the error for an offset beyond the log end. A follower may just be lagging, and OFFSET_OUT_OF_RANGE would
+ * make the client reset its position.
+ */
 const beyondEnd = (partition: Partition): ErrorCode =>
   partition.leads ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.OFFSET_NOT_AVAILABLE
 
-/** Why nothing is read, or NONE. */
+/** Returns the error that prevents the read, or NONE. */
 const refusal = (target: FetchTarget, partition: Partition, followersAnswer: boolean): ErrorCode => {
   if (partition.closedWith !== ErrorCode.NONE) return partition.closedWith
-  // In a fetch any negative epoch says nothing, in ListOffsets and OffsetForLeaderEpoch only -1 does.
+  // In Fetch, any negative epoch means "not set". In ListOffsets and OffsetForLeaderEpoch, only -1 does.
   const stale = leaderEpochError(Math.max(-1, target.currentLeaderEpoch), partition.epoch)
   if (stale !== ErrorCode.NONE) return stale
   if (!followersAnswer && !partition.leads) return ErrorCode.NOT_LEADER_OR_FOLLOWER
   if (target.fetchOffset < partition.logStartOffset) return ErrorCode.OFFSET_OUT_OF_RANGE
-  // A record of an epoch that has not begun cannot have come from this log: nothing here says where the two parted.
+  // A record from a future epoch cannot have come from this log, and the log cannot tell where the two diverged.
   return target.lastFetchedEpoch > partition.epoch ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NONE
 }
 
 /**
- * A read that a limit cut at a whole batch counts as the limit: waiting would bring no more. One that is not in memory has
- * the rest of a file before it, and counts as enough, as an older segment does with Kafka.
+ * Returns the bytes that a read counts toward `min.bytes`. A read that was stopped by its limit counts as the full
+ * limit, because waiting would add nothing. A cold read has the rest of a file ahead of it and counts as enough, like a
+ * read from an older segment in Kafka.
  */
 const countOf = (read: Read, end: number, limit: number): number => {
   if (read.cold !== undefined) return Number.POSITIVE_INFINITY
@@ -152,11 +163,14 @@ const found = (
 })
 
 /**
- * The client's log and ours part before what it asks for: where, in our terms (KIP-595's rule for consumers).
+ * Returns the epoch and offset at which the client's log diverges from this log, if that is before the fetch offset
+ * (the rule of KIP-595, applied to consumers).
  *
- * Some clients name the epoch that they last heard of instead of that of their last record, and take no notice of this answer: they would
- * ask in vain for ever. Where this log knows nothing of that epoch, whoever is no further than the one before it has read nothing of it,
- * since an epoch begins where the last one ended. Only an unclean election can have put something else there.
+ * Some clients send the latest epoch that they know of instead of the epoch of their last record. They also ignore a
+ * diverging epoch, so they would retry forever. Therefore no divergence is reported if this log has no records of the
+ * client's epoch and the fetch offset is not beyond the end of the preceding epoch. An epoch starts where the previous
+ * one ended, so such a client has read nothing from its epoch. The exception is an unclean election, which may have put
+ * other records there.
  */
 const divergence = (target: FetchTarget, partition: Partition): Look["diverging"] => {
   const { lastFetchedEpoch } = target

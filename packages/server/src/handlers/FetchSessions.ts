@@ -1,22 +1,24 @@
 /**
- * Incremental fetch sessions (KIP-227): what a consumer fetches is remembered, so that a request names changes only and an
- * answer holds only partitions that have something to say.
+ * Incremental fetch sessions (KIP-227). The broker remembers the partitions that a consumer fetches, so that requests
+ * list only changes and responses include only partitions with updates.
  *
- * A plain, synchronous structure: no clock (time is an argument), no partitions' data.
+ * This is a synchronous data structure. It has no clock (time is an argument) and no partition data.
  *
- * **Bounds** `slots` sessions, which remember `targetsMax` partitions together. Where a new one has no room, and none has been
- * idle for `evictAfterMillis`, the answer comes without a session, which every client accepts. One that grows beyond the room
- * request by request ends: its client names everything again.
+ * **Bounds:** at most `slots` sessions, with `targetsMax` partitions in total. If a new session does not fit and no
+ * session has been idle for `evictAfterMillis`, the response has no session, which every client accepts. A session that
+ * later grows beyond the limit is closed, and its client sends a full fetch again.
  *
- * **Traps** what a request both names and forgets is forgotten. A session without partitions is one, until it is emptied.
+ * **Edge cases:** a partition that a request both lists and forgets is removed. A session may be created without
+ * partitions, but an incremental request that leaves it empty closes it.
  *
- * **Epochs** a session counts its requests 1, 2, … 2^31-1, 1. Epoch 0 asks for a new session, -1 for none.
+ * **Epochs:** a session numbers its requests 1, 2, … 2^31-1, then 1 again. Epoch 0 requests a new session, and -1
+ * requests none.
  * @see KIP-227, KIP-516 (topic ids)
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 
-/** One partition that somebody fetches, with what the last answer said about it. */
+/** A partition that a client fetches, with the values that the last response sent for it. */
 export interface FetchTarget {
   readonly topic: string
   readonly topicId: string
@@ -26,10 +28,10 @@ export interface FetchTarget {
   maxBytes: number
   currentLeaderEpoch: number
   lastFetchedEpoch: number
-  /** What the last answer of the session told; -1 before the first. */
+  /** The value in the session's last response, or -1 before the first response. */
   toldHighWatermark: number
   toldLogStartOffset: number
-  /** The last answer was an error: it is told again until it ends. */
+  /** Whether the last response had an error for this partition. If so, the next response includes the partition. */
   toldError: boolean
 }
 
@@ -52,13 +54,16 @@ export interface ForgottenTopic {
   readonly partitions: ReadonlyArray<number>
 }
 
-/** What a request fetches, and how its answer is to be cut. */
+/** The partitions that a request fetches, and how to filter its response. */
 export interface FetchContext {
   readonly sessionId: number
   readonly targets: ReadonlyArray<FetchTarget>
-  /** Only partitions with news go into the answer. */
+  /** Whether the response includes only partitions with updates. */
   readonly incremental: boolean
-  /** To be called with each target that gave records, so that all get their turn at the head of the answer. */
+  /**
+   * Moves a target to the end of the session. Call it for each target that returned records, so that every partition is
+   * eventually read first.
+   */
   readonly served: (target: FetchTarget) => void
 }
 
@@ -71,7 +76,10 @@ interface Session {
 }
 
 const EPOCH_MAX = 0x7fffffff
-/** About 80 MB. A request names up to 131,072 partitions; as many consumers of a hundred each are 2,600. */
+/**
+ * About 80 MB. This is enough for two requests of the maximum size (131,072 partitions), or for 2,600 consumers with
+ * 100 partitions each.
+ */
 export const SESSION_TARGETS_MAX = 262_144
 
 export class FetchSessions {
@@ -80,10 +88,10 @@ export class FetchSessions {
   readonly #evictAfterMillis: number
   readonly #newId: () => number
   readonly #targetsMax: number
-  /** Of all sessions together. */
+  /** The number of partitions in all sessions. */
   #targets = 0
 
-  /** `newId` gives random positive int32 values. */
+  /** `newId` returns random positive int32 values. */
   constructor(slots: number, evictAfterMillis: number, newId: () => number, targetsMax = SESSION_TARGETS_MAX) {
     this.#slots = slots
     this.#evictAfterMillis = evictAfterMillis
@@ -95,12 +103,12 @@ export class FetchSessions {
     return this.#sessions.size
   }
 
-  /** Partitions that are remembered. */
+  /** The number of partitions in all sessions. */
   get targets(): number {
     return this.#targets
   }
 
-  /** The context of a request, or the error code that the whole answer carries. */
+  /** Returns the context of a request, or the top-level error code of its response. */
   open(
     sessionId: number,
     sessionEpoch: number,
@@ -134,13 +142,13 @@ export class FetchSessions {
     }
     if (session.targets.size > 0) return incremental(session)
     this.#end(session.id)
-    // What the request names is answered for once more, although it is forgotten.
+    // The partitions in the request get one last result, although the request also removed them.
     const named = new Map<string, FetchTarget>()
     merge(named, topics)
     return full(0, named)
   }
 
-  /** The answer does not tell of the session, so nobody will use it. */
+  /** Closes a new session whose id is not sent to the client, because it could never be used. */
   drop(context: FetchContext): void {
     if (!context.incremental) this.#end(context.sessionId)
   }
@@ -162,7 +170,7 @@ export class FetchSessions {
     return session
   }
 
-  /** Sessions lie in the order of their last use: the first is the least recently used. */
+  /** Evicts the least recently used session if it has been idle long enough. The map is ordered by last use. */
   #evict(nowMillis: number): boolean {
     const oldest = this.#sessions.values().next().value
     if (oldest === undefined || nowMillis - oldest.usedMillis < this.#evictAfterMillis) return false

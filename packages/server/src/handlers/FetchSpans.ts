@@ -1,14 +1,15 @@
 /**
- * An answer to a fetch whose records go from their files to the socket (`storage/log/FileSpan`).
+ * Sends a fetch response whose records go directly from their files to the socket (`storage/log/FileSpan`).
  *
- * The encoder needs only the length of records, and hands them back as they were given: so each span has a stand-in of its length. What the
- * socket takes at once is sent here. The rest is read and answered as usual, so a slow reader costs what he costs without spans.
+ * The encoder needs only the length of the records and returns the same arrays that it was given, so each span is
+ * represented by a placeholder of its length. This class sends as much as the socket accepts immediately. The rest is
+ * read into memory and sent as usual, so a slow client costs no more than it would without spans.
  */
 import { writeTo } from "../io/DirectWrite.ts"
 import type { Lease, Request } from "../network/RequestHandler.ts"
 import type { FileSpan } from "../storage/log/FileSpan.ts"
 
-/** Never read nor written, so it takes no memory. */
+/** The backing store of all placeholders. It is never read or written, so it uses no physical memory. */
 let untouched = new Uint8Array(0)
 
 export class FetchSpans {
@@ -21,7 +22,7 @@ export class FetchSpans {
     return bytes
   }
 
-  /** Instead of `request.respond`. Throws what a file's read does; the leases are released then. */
+  /** Replaces `request.respond`. If reading a file fails, it releases the leases and rethrows. */
   respond(request: Request, parts: ReadonlyArray<Uint8Array>, given: ReadonlyArray<Lease>): void {
     const leases = [...given]
     const rest: Array<Uint8Array> = []

@@ -1,15 +1,15 @@
 /**
- * Asks the coordinators for each group that a request names: some at a time, with turns of the event loop between them.
+ * Calls the coordinator for each group in a request, in batches, and yields to the event loop between batches.
  *
- * A coordinator that is asked wakes its asker within the same turn, so that a request for tens of thousands of groups would
- * have the loop for itself until the last one has answered.
+ * A coordinator resumes its caller within the same tick. Without the batches, a request for tens of thousands of groups
+ * would block the event loop until the last group was done.
  */
 import { Effect } from "effect"
 
-/** About a millisecond of work. */
+/** About 1 ms of work. */
 const GROUPS_A_TURN = 64
 
-/** The answers are in the order of `groups`. */
+/** Returns the results in the order of `groups`. */
 export const forEachGroup = Effect.fnUntraced(function* <Group, Answer>(
   groups: Iterable<Group>,
   ask: (group: Group) => Effect.Effect<Answer>

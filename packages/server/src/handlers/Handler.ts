@@ -1,11 +1,11 @@
 /**
- * How a handler module looks: one Kafka API a file, `NN_Name.ts`, exporting a `make` that takes the services it needs and
- * yields a `Handler`.
+ * The interfaces of request handlers. Each Kafka API has one file, `NN_Name.ts`, which exports a `make` effect that
+ * acquires its services and returns a `Handler`.
  *
- * The dispatcher decodes the body, runs `handle`, encodes the answer and sends it in the connection's order. Expected
- * errors are values inside the response; a failure or a defect of the effect closes that one connection with a logged
- * reason. `HotHandler` is for the two APIs that carry records: it works on the request's bytes synchronously and answers
- * by itself.
+ * The dispatcher decodes the body, runs `handle`, encodes the response and sends it in request order. Expected errors
+ * are error codes in the response. A failure or defect of the effect closes that connection and logs the reason.
+ * Produce and Fetch implement `HotHandler` instead, which works synchronously on the request's bytes and sends its own
+ * response.
  */
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
@@ -16,23 +16,29 @@ import type { Connection, Request } from "../network/RequestHandler.ts"
 export interface RequestContext {
   readonly apiVersion: number
   readonly clientId: string | null
-  /** `/127.0.0.1`, as Kafka shows it. */
+  /** The client's address in Kafka's format, such as `/127.0.0.1`. */
   readonly clientHost: string
   readonly connectionId: number
   readonly principal: Principal
-  /** The client's address as rules about hosts see it. */
+  /** The client's address in the form that ACL hosts are matched against. */
   readonly host: string
-  /** Name of the listener that the request came by. */
+  /** The name of the listener that received the request. */
   readonly listener: string
 }
 
 export interface Handler<Req, Res> {
   readonly api: Api<Req, Res>
-  /** Called in the socket's callback. Bytes in `request` are views that die when the call returns: copy what is kept. */
+  /**
+   * Called in the socket callback. Byte arrays in `request` are views that become invalid when the call returns, so
+   * copy any that are needed later.
+   */
   readonly handle: (request: Req, context: RequestContext) => Effect.Effect<Partially<Res>>
 }
 
-/** A handler of whatever messages: what a list of them holds. Its request is what the codec of its own `api` decodes. */
+/**
+ * A handler with its message types erased, for use in lists. It must be given a request that was decoded by its own
+ * `api`.
+ */
 export interface AnyHandler {
   readonly api: Api<unknown, unknown>
   readonly handle: (request: never, context: RequestContext) => Effect.Effect<unknown>
@@ -41,6 +47,6 @@ export interface AnyHandler {
 export interface HotHandler {
   readonly api: Api<unknown, unknown>
   readonly handleHot: (request: Request) => void
-  /** The connection is gone: end what waits for it. */
+  /** Called when a connection has closed, to cancel its pending requests. */
   readonly closed?: (connection: Connection) => void
 }

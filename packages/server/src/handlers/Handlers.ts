@@ -1,5 +1,5 @@
 /**
- * Every API that this broker serves: what is in this list is answered and advertised, and nothing else.
+ * The list of all APIs that this broker supports. Exactly these APIs are handled and advertised.
  */
 import { Effect } from "effect"
 import * as Produce from "./00_Produce.ts"
@@ -68,10 +68,13 @@ import * as Dispatcher from "./Dispatcher.ts"
 import type { AnyHandler } from "./Handler.ts"
 import { askedAgain, upToDate } from "./Misses.ts"
 
-/** Clients ask for it in the midst of a fail-over, too. */
+/**
+ * How long a Metadata request waits for current metadata. It is short, because clients also send these requests during
+ * a failover.
+ */
 const METADATA_PATIENCE_MS = 100
 
-/** Who may do what, and how they prove who they are. */
+/** The handlers for ACLs, credentials and delegation tokens. */
 const security = Effect.gen(function* () {
   return {
     administration: [
@@ -80,7 +83,7 @@ const security = Effect.gen(function* () {
       yield* DeleteAcls.make,
       yield* DescribeUserScramCredentials.make
     ],
-    // Their requests hold bytes.
+    // These handlers cannot be delayed, because their requests contain views of the frame.
     credentials: [
       yield* AlterUserScramCredentials.make,
       yield* CreateDelegationToken.make,
@@ -91,7 +94,7 @@ const security = Effect.gen(function* () {
   }
 })
 
-/** The same handlers, each behind its guard and then behind `wait`. */
+/** Wraps each handler in its authorization guard, and then in `wait`. */
 const behind = <E, R>(
   handlers: ReadonlyArray<AnyHandler>,
   wait: (handler: AnyHandler) => Effect.Effect<AnyHandler, E, R>
@@ -164,5 +167,5 @@ const handlers = Effect.gen(function* () {
   return { hot, forked, apiVersions }
 })
 
-/** The `RequestHandler` that the listener hands its requests to. */
+/** The `RequestHandler` that the listener passes its requests to. */
 export const layerHandlers = Dispatcher.layer(handlers)

@@ -1,12 +1,12 @@
 /**
- * The records field of a produce request, checked and brought into the form in which the topic stores it.
+ * Validates the records of a produce request and converts them to the form in which the topic stores them.
  *
- * Producers' bytes are stored as they came, unless the header claims what the records deny, or the topic wants another codec
- * or time (`record/Acceptance.ts` of core). Every batch is looked into before it is acknowledged: what no reader could read
- * is refused while its sender still knows what it was.
+ * A producer's bytes are stored unchanged, unless the header disagrees with the records or the topic requires another
+ * codec or timestamp (`core/record/Acceptance`). The records of every batch are validated before it is acknowledged, so
+ * an unreadable batch is rejected while its producer still has the data.
  *
- * Small batches are unfolded here, in the caller's turn. What may take longer than a turn should is left to the codec thread:
- * `acceptBatch` then answers with the job, and `acceptedAside` reads its result.
+ * Small batches are decompressed inline. Work that could block the event loop for too long goes to the codec thread:
+ * `acceptBatch` then returns a job, and `acceptedAside` interprets the job's result.
  */
 import type { CompressionType, TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -36,51 +36,57 @@ import { CodecThreadFailed } from "../io/CodecThread.ts"
 import { compress, contentBytes, decompress } from "../io/Compression.ts"
 
 export interface RefusedBatch {
-  /** Already the shape of the request is wrong, so the partition was not even looked at: its log start is not told. */
+  /** Whether the request was too malformed to look up the partition. The response then has no log start offset. */
   readonly beforeLog: boolean
   readonly errorCode: ErrorCode
   readonly message: string
   readonly recordErrors: ReadonlyArray<RecordError>
 }
 
-/** What a request may still unfold. Its owner makes one a request and gives `hereBytes` anew for each turn of the loop. */
+/**
+ * How many more bytes a request may decompress. The caller creates one budget per request, and resets `hereBytes` in
+ * each event-loop tick.
+ */
 export interface UnfoldingBudget {
   hereBytes: number
   bytes: number
 }
 
-/** A compressed batch may hold at most this much. The largest batch that is served has 16 MiB. */
+/** The maximum decompressed size of a batch. The largest batch that the broker accepts is 16 MiB. */
 export const BATCH_UNFOLDED_BYTES_MAX: number = 128 * 1024 * 1024
-/** All batches of one request together: how long a client can keep the codec thread busy with one. */
+/**
+ * The maximum decompressed size of all batches in a request. It limits how long one request can occupy the codec
+ * thread.
+ */
 export const REQUEST_UNFOLDED_BYTES_MAX: number = 1024 * 1024 * 1024
-/** A request unfolds this much in a turn of the event loop: about a millisecond. */
+/** How much a request may decompress per event-loop tick: about 1 ms of work. */
 export const TURN_UNFOLDED_BYTES_MAX: number = 512 * 1024
-/** Larger batches are unfolded in the codec thread. */
+/** Larger batches are decompressed in the codec thread. */
 const HERE_UNFOLDED_BYTES_MAX = 256 * 1024
-/** Compressing takes ten times as long. */
+/** The inline limit for batches that must be compressed, which takes ten times as long as decompressing. */
 const HERE_COMPRESSED_BYTES_MAX = 16 * 1024
-/** To look through more takes a millisecond, whatever their size. */
+/** Validating more records than this takes over 1 ms, whatever their size. */
 const HERE_RECORDS_MAX = 50_000
 
-/** Kafka asks for the authorization of a transactional id, and there is none to be authorized. */
+/** Kafka reports a missing transactional id as an authorization failure. */
 const NO_TRANSACTIONAL_ID: RefusedBatch = {
   beforeLog: true,
   errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-  message: "The record batch belongs to a transaction, and the request names no transactional id.",
+  message: "The record batch is transactional, but the request has no transactional id.",
   recordErrors: []
 }
 
 const NO_RECORDS: RefusedBatch = {
   beforeLog: true,
   errorCode: ErrorCode.INVALID_RECORD,
-  message: "The request names a partition without records.",
+  message: "The request has no records for this partition.",
   recordErrors: []
 }
 
 const UNFOLDS_TOO_FAR: RefusedBatch = {
   beforeLog: false,
   errorCode: ErrorCode.MESSAGE_TOO_LARGE,
-  message: `The compressed batches of this request hold more than ${REQUEST_UNFOLDED_BYTES_MAX} bytes: send fewer in one request.`,
+  message: `The batches in this request decompress to more than ${REQUEST_UNFOLDED_BYTES_MAX} bytes. Send fewer batches ` + "per request.",
   recordErrors: []
 }
 
@@ -93,7 +99,7 @@ const CODEC_OF: Record<CompressionType, Codec | undefined> = {
   zstd: Codec.ZSTD
 }
 
-/** The batch as it is to be stored (a view of `records`, or memory of its own), why it is not, or the job that will tell. */
+/** Returns the batch to store (a view of `records` or a new buffer), a rejection, or a job for the codec thread. */
 export const acceptBatch = (
   records: Uint8Array | null,
   settings: TopicSettings,
@@ -128,12 +134,15 @@ export const acceptBatch = (
   budget.hereBytes -= codecs.unfoldedBytes
   budget.bytes -= codecs.unfoldedBytes
   if (accepted instanceof CompressionFault) return place ?? jobOf(batch)
-  // Behind the rules for records, as in Kafka.
+  // As in Kafka, errors in the records take precedence over the error in `place`.
   if (accepted instanceof Uint8Array) return place ?? stamped(accepted, settings, nowMillis)
   return refused(accepted)
 }
 
-/** What the codec thread has made of the job for `batch`, which is put right in place where it is stored as it came. */
+/**
+ * Returns the batch to store, or a rejection, from the codec thread's result. If the records are unchanged, the result
+ * is only a corrected header, which is written into the original batch.
+ */
 export const acceptedAside = (
   job: AcceptJob,
   result: CodecResult | CodecThreadFailed,
@@ -142,7 +151,7 @@ export const acceptedAside = (
   budget: UnfoldingBudget
 ): Uint8Array | RefusedBatch => {
   if (result instanceof CodecThreadFailed) {
-    const message = `The record batch could not be unfolded just now (${result.reason}): try again.`
+    const message = `Cannot decompress the record batch right now (${result.reason}). Try again.`
     return { beforeLog: false, errorCode: ErrorCode.KAFKA_STORAGE_ERROR, message, recordErrors: [] }
   }
   budget.bytes -= result.unfoldedBytes ?? 0
@@ -158,11 +167,13 @@ const stamped = (batch: Uint8Array, settings: TopicSettings, nowMillis: number):
   return batch
 }
 
-/** Kafka asks who writes before it looks at what is written. */
+/**
+ * Whether an unvalidated batch claims to be transactional. Kafka authorizes a request before it validates the records.
+ */
 export const seemsTransactional = (records: Uint8Array): boolean =>
   records.length >= HEADER_BYTES && magic(records, 0) === MAGIC && isTransactional(records, 0)
 
-/** Takes the reasons out of `rejection`, which a further refusal needs anew. */
+/** Builds a rejection from the shared `rejection` object, and replaces that object for the next call. */
 const refused = (errorCode: ErrorCode, beforeLog = false): RefusedBatch => {
   const { message, recordErrors } = rejection
   rejection = makeRejection()
@@ -170,8 +181,8 @@ const refused = (errorCode: ErrorCode, beforeLog = false): RefusedBatch => {
 }
 
 /**
- * Not exactly one whole batch of magic 2, of a codec that the version knows: Kafka looks at that before it looks for the log. A
- * piece of another batch behind it does no harm.
+ * Whether the records are anything but one whole batch with magic 2 and a codec that the request version supports.
+ * Kafka checks this before it looks up the log. A trailing fragment of another batch is allowed.
  */
 const isMisshapen = (records: Uint8Array, errorCode: ErrorCode, apiVersion: number): boolean => {
   if (errorCode === ErrorCode.UNSUPPORTED_COMPRESSION_TYPE || records.length < HEADER_BYTES) return true
@@ -181,7 +192,7 @@ const isMisshapen = (records: Uint8Array, errorCode: ErrorCode, apiVersion: numb
   return magic(records, 0) !== MAGIC || behind < 0 || (behind >= HEADER_BYTES && behind >= sizeInBytes(records, size))
 }
 
-// One object each for all calls: none outlives the call that it is filled for, and nothing suspends in between.
+// Scratch objects that all calls share. This is safe because no call suspends, and none keeps a reference to them.
 
 let rejection = makeRejection()
 

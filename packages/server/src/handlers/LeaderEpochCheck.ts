@@ -1,19 +1,21 @@
 /**
- * The leader epochs that clients name (KIP-320): the one in which they believe, and the one from which they have read.
+ * Checks of the two leader epochs that clients send (KIP-320): the current leader epoch and the epoch of the last
+ * fetched record.
  */
 import type { EpochEnd } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partition } from "../replication/Partition.ts"
 
 /**
- * Where an epoch ended in this log; the newest ends with the log, and not with its high watermark: that of a new leader
- * is behind the one that its readers know, and they would go back and read again.
+ * Returns where an epoch ends in this log. The current epoch ends at the log end offset, not at the high watermark. A
+ * new leader's high watermark can be behind what consumers have already read, and would make them rewind and read
+ * records again.
  */
 export const endOfEpoch = ({ leaderEpoch, logEndOffset, store }: Partition, epoch: number): EpochEnd =>
-  // An epoch in which nothing was written yet has begun all the same.
+  // The current epoch exists even if nothing was written in it yet.
   epoch === leaderEpoch ? { leaderEpoch, endOffset: logEndOffset } : store.epochs.endOffsetFor(epoch, logEndOffset)
 
-/** `asked` -1: the client does not say. */
+/** Returns the error for the client's current leader epoch, or NONE. -1 means that the client did not send an epoch. */
 
 export const leaderEpochError = (asked: number, current: number): ErrorCode => {
   if (asked === -1 || asked === current) return ErrorCode.NONE

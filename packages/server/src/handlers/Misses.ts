@@ -1,9 +1,10 @@
 /**
- * Whoever has been told of something by one node may ask any other for it: a node with peers makes sure that its metadata is not
- * behind before it answers an administrator, or tells a client that a topic does not exist (replication rule 24).
+ * Makes handlers wait for current metadata. A client may learn of a change from one node and then contact any other
+ * node. A node with peers therefore catches up before it responds to an admin request or reports that a topic does not
+ * exist (replication rule 24).
  *
- * All who ask in one turn share one question to the leader of the metadata log. Without an answer in time the answer is what this
- * node knows.
+ * All callers in the same event-loop tick share one request to the leader of the metadata log. If the leader does not
+ * respond in time, the node uses the metadata that it has.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, type Scope } from "effect"
@@ -11,10 +12,16 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { firstErrorIn } from "./AnswerErrors.ts"
 import type { AnyHandler } from "./Handler.ts"
 
-/** Clients ask again by themselves: better a wrong "unknown" than a node that answers nothing while nobody leads. */
+/**
+ * Clients retry by themselves, so a wrong "unknown topic" is better than no response while the metadata log has no
+ * leader.
+ */
 const PATIENCE_MS = 1_000
 
-/** Calls back when the metadata is as new as the question. Undefined on a node of its own, which is never behind. */
+/**
+ * Calls back when the metadata includes everything that was committed before the call. Undefined on a standalone node,
+ * whose metadata is always current.
+ */
 export type CatchUp = ((then: () => void) => void) | undefined
 
 export const makeCatchUp: Effect.Effect<CatchUp, never, MetadataStore | Scope.Scope> = Effect.gen(function* () {
@@ -34,8 +41,8 @@ export const isMiss = (found: unknown): boolean =>
   found === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || found === ErrorCode.UNKNOWN_TOPIC_ID
 
 /**
- * The same handler, which first waits until the metadata is as new as the request; not longer than `patienceMs`. For requests
- * without bytes, which would be gone by then.
+ * Wraps a handler so that it first waits, at most `patienceMs`, for current metadata. Use it only for requests without
+ * byte arrays, which would be invalid after the wait.
  */
 export const upToDate =
   (patienceMs = PATIENCE_MS) =>
@@ -51,8 +58,8 @@ export const upToDate =
     )
 
 /**
- * The same handler, which answers once more when it missed a topic and the metadata was behind. For what may be done
- * twice, and has no bytes.
+ * Wraps a handler so that it runs again, with current metadata, if its response reports an unknown topic. Use it only
+ * for idempotent requests without byte arrays.
  */
 export const askedAgain = (handler: AnyHandler): Effect.Effect<AnyHandler, never, MetadataStore> =>
   Effect.map(MetadataStore, ({ shared }) =>

@@ -1,7 +1,8 @@
 /**
- * The offsets of a commit, with a transaction (TxnOffsetCommit) or without (OffsetCommit): the client names topics, or their ids.
+ * Prepares the offsets of an OffsetCommit or TxnOffsetCommit request, which identifies topics by name or by id.
  *
- * What does not exist is refused here; the others go to the coordinator together, and the answer is in the request's order again.
+ * Unknown partitions are rejected here. The remaining offsets go to the coordinator together, and the results are put
+ * back in request order.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { OffsetToCommit } from "@chronik-effect/core/group/Commands.ts"
@@ -19,14 +20,17 @@ interface AskedTopic {
   }>
 }
 
-/** Answers in the request's order: an error, or a place among the offsets that go to the coordinator. */
+/**
+ * A topic's partitions in request order. Each has either an error or an index into the offsets that go to the
+ * coordinator.
+ */
 interface PlannedTopic {
   readonly name: string
   readonly topicId: string
   readonly partitions: ReadonlyArray<{
     readonly partitionIndex: number
     readonly errorCode: ErrorCode
-    /** -1: refused here. */
+    /** -1 if the partition was rejected here. */
     readonly slot: number
   }>
 }
@@ -36,7 +40,10 @@ export interface PlannedOffsets {
   readonly offsets: ReadonlyArray<OffsetToCommit>
 }
 
-/** The topic's id is kept with the offset, also when the client named the topic. */
+/**
+ * Splits the request into errors and offsets to commit. Each offset is stored with its topic id, even if the client
+ * used the name.
+ */
 export const planOffsets = (asked: ReadonlyArray<AskedTopic>, image: MetadataImage, byId: boolean): PlannedOffsets => {
   const offsets: Array<OffsetToCommit> = []
   const topics = asked.map((one): PlannedTopic => {
@@ -60,7 +67,7 @@ export const planOffsets = (asked: ReadonlyArray<AskedTopic>, image: MetadataIma
   return { topics, offsets }
 }
 
-/** The answer's topics: `codeOf` gives the code of an offset by its place among those that went to the coordinator. */
+/** Builds the topics of the response. `codeOf` returns the coordinator's error code for the offset at an index. */
 export const answerOffsets = ({ topics }: PlannedOffsets, codeOf: (slot: number) => ErrorCode) =>
   topics.map(({ name, topicId, partitions }) => ({
     name,

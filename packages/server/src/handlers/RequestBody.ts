@@ -1,14 +1,18 @@
 /**
- * The body of a request before it is decoded, with a bound on how many things it may name.
+ * Creates the reader for a request body, with a limit on the number of array elements.
  *
- * Each topic, partition, group or config of a request becomes an object, and another one in the answer: a frame of some MiB
- * that names a million would take a GB and seconds of the event loop. Beyond the bound a request is refused before anything
- * is made for it; no answer has room for that, so its connection is closed with a logged reason.
+ * Each topic, partition, group or config in a request becomes one object, and another in the response. A frame of a few
+ * MiB with a million elements would use 1 GB of memory and block the event loop for seconds. A request over the limit
+ * is rejected before these objects are allocated. No response can express that error, so the connection is closed and
+ * the reason is logged.
  */
 import { Reader } from "@chronik-effect/core/protocol/Reader.ts"
 import type { Request } from "../network/RequestHandler.ts"
 
-/** Elements of all arrays of a request together. A consumer of 50,000 topics with a partition each names 100,000. */
+/**
+ * The maximum total number of elements in all arrays of a request. A consumer of 50,000 single-partition topics sends
+ * 100,000.
+ */
 export const REQUEST_ELEMENTS_MAX = 131_072
 
 export const bodyOf = ({ bytes, start, end }: Request): Reader => new Reader(bytes, start, end, REQUEST_ELEMENTS_MAX)

@@ -1,6 +1,6 @@
-/** Codes of transactions in the words of older clients. */
+/** Maps transaction error codes for older clients. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 
-/** PRODUCER_FENCED came late (KIP-588): before, the same was said with INVALID_PRODUCER_EPOCH. */
+/** Replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH for clients that predate it (KIP-588). */
 export const fencedIn = (errorCode: ErrorCode, knows: boolean): ErrorCode =>
   errorCode === ErrorCode.PRODUCER_FENCED && !knows ? ErrorCode.INVALID_PRODUCER_EPOCH : errorCode

@@ -7,7 +7,7 @@
 import type { DiskProblem } from "@chronik-effect/core/metadata/SickNodes.ts"
 import type { Message } from "@chronik-effect/core/raft/Message.ts"
 
-/** Several election timeouts, in which a healthy voter wins if one can. */
+/** Several election timeouts: enough time for a healthy voter to win, if any can. */
 const LAST_RESORT_MS = 3_000
 
 export class Abstention {

@@ -1,6 +1,6 @@
 /**
- * This node's configuration under Kafka's dotted names as it was started with, before anything that was changed at run time.
- * The changes are in the metadata image; `MetadataStore.brokerConfig` lays them over this.
+ * This node's static configuration, under Kafka's config names. Dynamic changes are stored in the metadata image, and
+ * `MetadataStore.brokerConfig` applies them on top.
  */
 import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
@@ -10,7 +10,7 @@ interface Address {
   readonly port: number
 }
 
-/** Where this node really listens, and what it tells clients. */
+/** A listener's bound address and its advertised address. */
 export interface ListenerAddress extends Address {
   readonly name: string
   readonly protocol: string
@@ -20,7 +20,7 @@ export interface ListenerAddress extends Address {
 const addressText = ({ host, port }: Address): string =>
   `${host.includes(":") && !host.startsWith("[") ? `[${host}]` : host}:${port}`
 
-/** The static configuration, with the node's own settings under the names by which Kafka's tools ask for them. */
+/** Returns the static configuration, and adds the node's own settings under the names that Kafka's tools expect. */
 export const staticBrokerConfig = (
   node: NodeConfigShape,
   listeners: ReadonlyArray<ListenerAddress> = []

@@ -1,8 +1,8 @@
 /**
- * The brokers and the controller that this node names to clients.
+ * The brokers and the controller that this node reports to clients.
  *
- * A node without a controller cannot know whether it still leads anything. It reports itself as fenced and names no controller, so
- * that clients turn to the other brokers.
+ * A node that has lost contact with the controller cannot know whether it still leads any partition. It reports itself
+ * as fenced and reports no controller, so that clients switch to the other brokers.
  */
 import { Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"

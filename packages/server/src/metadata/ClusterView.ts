@@ -1,9 +1,9 @@
 /**
- * Brokers and partitions of an image as clients are told of them.
+ * Converts the brokers and partitions of a metadata image to the form that clients see.
  *
- * A broker without a published address does not exist for clients: it is never named, nor is a partition it leads said to have
- * a leader. Fenced brokers are likewise left out, and replicas on them count as offline. Who has come by one of several listeners is
- * told that one's addresses, and of no broker that has none of its name.
+ * A broker without an advertised address is invisible to clients: it is never listed, and the partitions that it leads
+ * appear leaderless. Fenced brokers are omitted too, and their replicas count as offline. A client sees only the
+ * addresses of the listener that it connected through, so a broker without a listener of that name is invisible to it.
  */
 import type {
   BrokerImage,
@@ -13,10 +13,10 @@ import type {
 } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 
-/** `AclOperation` bits that the resource type has; without an authorizer everybody may do everything. */
+/** The `AclOperation` bits of all operations on the resource type. Without an authorizer, all are allowed. */
 export const TOPIC_OPERATIONS = bits(3, 4, 5, 6, 7, 8, 10, 11)
 export const CLUSTER_OPERATIONS = bits(5, 7, 8, 9, 10, 11, 12)
-/** The client did not ask. */
+/** The value of an authorized operations field that the client did not request. */
 export const OPERATIONS_NOT_ASKED = -2147483648
 
 function bits(...operations: ReadonlyArray<number>): number {
@@ -30,7 +30,7 @@ export interface BrokerView {
   readonly fenced: boolean
 }
 
-/** The broker's address for clients of one listener; without a name the first that it has. */
+/** Returns the broker's endpoint for a listener, or its first endpoint if no listener is given. */
 export const endpointOf = ({ endpoints }: BrokerImage, listener: string | undefined): EndpointImage | undefined =>
   listener === undefined ? endpoints[0] : endpoints.find((endpoint) => endpoint.listener === listener)
 
@@ -39,15 +39,18 @@ const viewOf = (broker: BrokerImage, listener: string | undefined): ReadonlyArra
   return endpoint === undefined ? [] : [{ nodeId: broker.nodeId, endpoint, rack: broker.rack, fenced: broker.fenced }]
 }
 
-/** Brokers that clients may be sent to, by id. */
+/** Returns the brokers that clients may connect to, sorted by id. */
 export const liveBrokerViews = (image: MetadataImage, listener?: string): ReadonlyArray<BrokerView> =>
   image.liveBrokers().flatMap((broker) => viewOf(broker, listener))
 
-/** Also the fenced ones. */
+/** Returns all brokers, including fenced brokers, sorted by id. */
 export const allBrokerViews = (image: MetadataImage, listener?: string): ReadonlyArray<BrokerView> =>
   [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId).flatMap((broker) => viewOf(broker, listener))
 
-/** Brokers that are there, but have no address for clients of this listener: somebody has forgotten it in their settings. */
+/**
+ * Returns the registered brokers that have no endpoint for this listener, which usually means that their configuration
+ * lacks it.
+ */
 export const brokersWithout = (image: MetadataImage, listener: string): ReadonlySet<number> =>
   new Set(
     [...image.brokers.values()]
@@ -71,7 +74,10 @@ export interface PartitionView {
   readonly offlineReplicas: ReadonlyArray<number>
 }
 
-/** `hidden`: leaders that are there, and of which the client shall hear that it came by a listener which they do not have. */
+/**
+ * Returns a partition as clients see it. A leader in `hidden` lacks the client's listener, which is reported as
+ * LISTENER_NOT_FOUND.
+ */
 export const partitionView = (
   partition: PartitionImage,
   live: ReadonlySet<number>,
@@ -90,6 +96,9 @@ export const partitionView = (
   }
 }
 
-/** The node that clients are told to send admin requests to: this one, since every node takes them. */
+/**
+ * Returns the node that clients should send admin requests to. Every node accepts them, so this node reports itself if
+ * it is listed.
+ */
 export const controllerId = (nodeId: number, brokers: ReadonlyArray<BrokerView>): number =>
   brokers.some((broker) => broker.nodeId === nodeId) ? nodeId : (brokers[0]?.nodeId ?? -1)

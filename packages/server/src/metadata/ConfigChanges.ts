@@ -1,8 +1,9 @@
 /**
- * Changing the configuration of many resources in one request, for both APIs that do: AlterConfigs and
- * IncrementalAlterConfigs. Each resource is decided and committed by itself; what may be asked of it is `core`'s to judge.
+ * Applies the config changes of an AlterConfigs or IncrementalAlterConfigs request. Each resource is validated (by
+ * `core`) and committed separately.
  *
- * A resource that is named twice is changed by neither and answered for each time, before all others.
+ * A resource that is listed twice is not changed. Each of its entries gets an error, and these errors come first in the
+ * response.
  */
 import type { AlterConfigs } from "@chronik-effect/core/metadata/Command.ts"
 import type { Decision, Refusal } from "@chronik-effect/core/metadata/Decide.ts"
@@ -11,10 +12,10 @@ import { Effect, Result } from "effect"
 import type { MetadataStore } from "./MetadataStore.ts"
 import { refusalOf } from "./TopicCreation.ts"
 
-/** Most resources of one request about configs: those of all topics of a large cluster. */
+/** The maximum number of resources in a config request. It is enough for all topics of a large cluster. */
 export const RESOURCES_MAX = 10_000
 
-/** Proposals of one request that are on their way at once; the metadata log has room for those of many requests. */
+/** The maximum number of concurrent proposals per request. The metadata log's queue can hold those of many requests. */
 const PROPOSALS_AT_ONCE = 1_000
 
 export interface ConfigResourceName {
@@ -29,7 +30,10 @@ export interface ResourceAnswer extends ConfigResourceName {
 
 type Store = MetadataStore["Service"]
 
-/** Decides and, unless it is only to be validated, commits the change of each resource; null where there is none to commit. */
+/**
+ * Validates the change of each resource, and commits it unless `validateOnly` is set. `decide` returns null if there is
+ * nothing to commit.
+ */
 export const alterEach = <R extends ConfigResourceName>(
   store: Store,
   resources: ReadonlyArray<R>,
@@ -43,7 +47,7 @@ export const alterEach = <R extends ConfigResourceName>(
       Effect.suspend(() => {
         const decision = decide(resource)
         if (Result.isFailure(decision)) return Effect.succeed(refused(resource, decision.failure))
-        // A change of nothing is not worth an entry of the log.
+        // An empty change needs no log entry.
         const command = decision.success
         if (validateOnly || command === null || command.changes.length === 0) return Effect.succeed(changed(resource))
         return commit(store, resource, command)
@@ -59,8 +63,8 @@ const commit = (store: Store, resource: ConfigResourceName, command: AlterConfig
   )
 
 /**
- * The answer to a request that names more resources than one may, or undefined. Only the first says why: the answer must not
- * grow beyond the request.
+ * Returns the error results for a request with too many resources, or undefined. Only the first result has a message,
+ * so that the response is not larger than the request.
  */
 export const tooManyResources = (
   resources: ReadonlyArray<ConfigResourceName>
@@ -73,7 +77,7 @@ export const tooManyResources = (
         errorCode: ErrorCode.INVALID_REQUEST,
         errorMessage:
           i === 0
-            ? `A request may name at most ${RESOURCES_MAX} resources, this one names ${resources.length}: split it.`
+            ? `A request may list at most ${RESOURCES_MAX} resources, but this request lists ` + `${resources.length}. Split it.`
             : null
       }))
 

@@ -1,12 +1,12 @@
 /**
- * Configuration as DescribeConfigs and CreateTopics show it: every known key with its value in force, where that value comes
- * from, and everything else that speaks for the key.
+ * Builds the config entries that DescribeConfigs and CreateTopics return: every known key with its effective value, the
+ * source of that value, and its synonyms.
  *
- * Synonyms are in Kafka's order: by source, and of one source by the key's own order of synonyms. They begin with the key's
- * own name (for a topic's key: with its first broker key); what stands before it is left out, as Kafka does. So a
- * `retention.ms` that only `log.retention.hours` speaks for is shown without synonyms and as a default.
+ * Synonyms are in Kafka's order: by source, and within a source by the key's own synonym order. As in Kafka, the list
+ * starts at the first entry with the key's own name (for a topic key, the name of its first broker key), and earlier
+ * entries are dropped. So if only `log.retention.hours` is set, `retention.ms` is shown as a default without synonyms.
  *
- * Secrets are never shown, nor is a key whose type nobody knows.
+ * The values of secrets and of unknown keys are never shown.
  */
 import { type BrokerConfig, ConfigSource, type SourcedValue } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
@@ -28,7 +28,7 @@ export interface ConfigEntry {
   readonly documentation: string | null
 }
 
-/** Broker keys that stand for the same setting in other units, strongest first. */
+/** Groups of broker keys that express the same setting in different units, highest precedence first. */
 const BROKER_FAMILIES: ReadonlyArray<ReadonlyArray<string>> = [
   ["log.retention.ms", "log.retention.minutes", "log.retention.hours"],
   ["log.roll.ms", "log.roll.hours"],
@@ -37,7 +37,7 @@ const BROKER_FAMILIES: ReadonlyArray<ReadonlyArray<string>> = [
 
 const NONE: ReadonlyMap<string, string> = new Map()
 
-/** All entries of a topic with these overrides, by name. */
+/** Returns all entries of a topic with these overrides, sorted by name. */
 export const topicEntries = (
   overrides: ReadonlyMap<string, string>,
   broker: BrokerConfig
@@ -54,7 +54,9 @@ export const topicEntries = (
         }
   })
 
-/** The same for every topic of a broker's configuration, and asked for all topics at once by tools: made once. */
+/**
+ * A cache of the entries that all topics inherit from a broker configuration. Tools often describe all topics at once.
+ */
 const inheritedOf = new WeakMap<BrokerConfig, ReadonlyArray<ConfigEntry>>()
 
 const inheritedTopicEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry> => {
@@ -69,7 +71,7 @@ const inheritedTopicEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry>
   return entries
 }
 
-/** All entries of this broker, by name: the known keys, then those that were set although nobody knows them. */
+/** Returns all entries of this broker: the known keys, then any unknown keys that are set, each part sorted by name. */
 export const brokerEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry> => [
   ...[...BROKER_CONFIGS.values()].map((definition) =>
     entry(
@@ -85,7 +87,7 @@ export const brokerEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry> 
     .map((name) => unlistedEntry(name, broker.sources(name)))
 ]
 
-/** What was set for all brokers at run time: the entries of the cluster-wide default. */
+/** Returns the entries of the dynamic cluster-wide default. */
 export const clusterDefaultEntries = (broker: BrokerConfig): ReadonlyArray<ConfigEntry> =>
   [...broker.dynamicDefault]
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -95,7 +97,7 @@ export const clusterDefaultEntries = (broker: BrokerConfig): ReadonlyArray<Confi
       return definition === undefined ? unlistedEntry(name, sources) : entry(definition, value, sources, false)
     })
 
-/** All entries of a group with these overrides, by name. */
+/** Returns all entries of a group with these overrides, sorted by name. */
 export const groupEntries = (
   overrides: ReadonlyMap<string, string> | undefined,
   broker: BrokerConfig
@@ -109,7 +111,7 @@ export const groupEntries = (
       : entry(definition, own, [{ name, value: own, source: ConfigSource.GROUP }, ...inherited], false)
   })
 
-/** All entries of a client metrics subscription with these values, by name. */
+/** Returns all entries of a client metrics subscription with these values, sorted by name. */
 export const clientMetricsEntries = (values: ReadonlyMap<string, string> | undefined): ReadonlyArray<ConfigEntry> =>
   [...CLIENT_METRICS_CONFIGS.values()].map((definition) => {
     const { name } = definition
@@ -160,7 +162,7 @@ const unlistedEntry = (name: string, sources: ReadonlyArray<SourcedValue>): Conf
     : entry(definition, sources[0]?.value ?? null, sources, false)
 }
 
-/** As Kafka shows a key that only a plugin could know: it may be a secret. */
+/** Returns the entry of an unknown key. As in Kafka its value is hidden, because it could be a plugin's secret. */
 const unknownEntry = (name: string, sources: ReadonlyArray<SourcedValue>): ConfigEntry => ({
   name,
   value: null,

@@ -1,6 +1,6 @@
 /**
- * What an operator may ask of the cluster's controller, wherever that is. A node on its own has no such service: it has nobody to
- * move a partition to.
+ * The service that sends admin requests to the cluster's controller, whichever node that is. A standalone node does not
+ * have this service, because it has no other node to move a partition to.
  */
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { OperatorOrder } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -9,10 +9,10 @@ import { Context, type Effect } from "effect"
 export class ControllerOrders extends Context.Service<
   ControllerOrders,
   {
-    /** NONE: the controller has begun. That it is done shows in the image. */
+    /** Sends a request. NONE means that the controller has started the work. Completion shows in the metadata image. */
     readonly order: (order: OperatorOrder) => Effect.Effect<ErrorCode>
   }
 >()("chronik/ControllerOrders") {}
 
-/** Orders of one request that are on their way at once. */
+/** The maximum number of concurrent controller requests per client request. */
 export const ORDERS_AT_ONCE = 64

@@ -1,6 +1,7 @@
 /**
- * Counts the partitions of the creations that this node has proposed and that have not ended. Placement continues behind them.
- * Otherwise all topics that are decided on the same image would start on the same node.
+ * Counts the partitions that this node has proposed to create and whose proposals are still pending. Replica placement
+ * skips ahead by this count. Otherwise all topics that are placed from the same metadata image would start on the same
+ * node.
  */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { Effect } from "effect"

@@ -1,8 +1,9 @@
 /**
- * Where in the WAL the entries of the metadata log lie that no snapshot covers: what must be in a snapshot before a WAL segment
- * is recycled (rule 31). One row an entry, ascending in index and in address; an entry that replaces others takes theirs away.
+ * Tracks the WAL addresses of the metadata log entries that no snapshot covers yet. These entries must be in a snapshot
+ * before their WAL segment is recycled (rule 31).
  *
- * Owned by whoever writes and recovers the frames. It holds no payload.
+ * There is one row per entry, ascending by index and by address, without the payload. An entry that replaces other
+ * entries removes their rows. The code that writes or recovers the WAL records owns the instance.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 
@@ -13,16 +14,16 @@ interface Place {
 }
 
 export class EntryPlaces {
-  /** Of the frames of all rows. */
+  /** The total size of the WAL records of all rows. */
   bytes = 0
   readonly #rows: Array<Place> = []
 
-  /** Rows at and beyond `index` are gone: the entry begins a new suffix of the log. */
+  /** Adds an entry. It starts a new suffix of the log, so the rows at and after `index` are removed first. */
   add(index: number, address: number, bytes: number): void {
     this.cut(index)
     const last = this.#rows.at(-1)
-    assert(last === undefined || last.index === index - 1, "entries of the metadata log are consecutive")
-    assert(last === undefined || last.address < address, "entries of the metadata log lie in the order of the WAL")
+    assert(last === undefined || last.index === index - 1, "metadata log entries must be consecutive")
+    assert(last === undefined || last.address < address, "metadata log entries must be in WAL order")
     this.#rows.push({ index, address, bytes })
     this.bytes += bytes
   }
@@ -34,13 +35,13 @@ export class EntryPlaces {
     }
   }
 
-  /** A snapshot covers everything up to `index`. */
+  /** Removes the rows up to `index`, which a snapshot now covers. */
   covered(index: number): void {
     const kept = this.#rows.findIndex((row) => row.index > index)
     for (const row of this.#rows.splice(0, kept < 0 ? this.#rows.length : kept)) this.bytes -= row.bytes
   }
 
-  /** The last entry whose frame begins below the address; undefined when there is none. */
+  /** Returns the index of the last entry whose WAL record starts below the address, or undefined if there is none. */
   lastBelow(address: number): number | undefined {
     return this.#rows.findLast((row) => row.address < address)?.index
   }

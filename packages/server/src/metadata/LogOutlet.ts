@@ -1,6 +1,9 @@
 /**
- * Where the output of the metadata log's machine goes: entries to the applier, messages to the peers, a leader's snapshot to whoever
- * saves it. It keeps what is committed before there is an applier, and the newest snapshot for peers that ask. It has no fiber.
+ * Routes the output of the metadata log's state machine: committed entries to the applier, messages to the peers, and
+ * snapshots from the leader to the fiber that saves them.
+ *
+ * It buffers the entries that are committed before an applier is attached, and keeps the newest snapshot for peers that
+ * need it. It has no fiber of its own.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Member, Snapshot } from "@chronik-effect/core/raft/Entry.ts"
@@ -21,27 +24,27 @@ export interface RecoveredEntries {
   readonly entries: ReadonlyArray<CommittedEntry>
 }
 
-/** The one who applies: called in order, synchronously. */
+/** The applier of the log. Its callbacks are called synchronously and in order. */
 export interface LogSink {
   readonly committed: (entries: ReadonlyArray<CommittedEntry>) => void
-  /** Nothing more will be committed. */
+  /** Called when nothing more will be committed. */
   readonly failed: (reason: string) => void
-  /** A leader's snapshot: the state is this one from now on, whatever was applied before. */
+  /** Called with a snapshot from the leader, which replaces all state that was applied before. */
   readonly restored?: (snapshot: Snapshot) => void
-  /** Proposals of this node that will not come back by `committed`. */
+  /** Reports this node's proposals that will not be delivered through `committed`. */
   readonly fates?: (fates: ReadonlyArray<ProposalFate>) => void
   readonly reads?: (reads: ReadonlyArray<ReadOutcome>) => void
-  /** Another leader, or none. */
+  /** Called when the log gets a new leader or loses its leader. */
   readonly leaderChanged?: () => void
 }
 
-/** How a log reaches its other participants. */
+/** The log's connection to its other members. */
 export interface LogNetwork {
   readonly send: (message: Message) => void
   readonly options?: Partial<RaftOptions>
 }
 
-/** A leader's snapshot on its way to the disk. */
+/** A snapshot from the leader that is waiting to be saved. */
 export interface Save {
   readonly snapshot: Snapshot
   readonly saved: () => void
@@ -55,16 +58,16 @@ export const storedOf = ({ index, ...rest }: Snapshot): SnapshotFile.StoredSnaps
 interface OutletPeers {
   readonly network: LogNetwork
   readonly saves: Queue.Enqueue<Save>
-  /** Goes into the node's log as an error. */
+  /** Logs an error. */
   readonly report: (sentence: string) => void
 }
 
 const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1024 ** 2)} MiB`
 
-/** What comes out of the machine, and who waits for it. */
+/** Receives the state machine's output and wakes the callers that wait for it. */
 export class Outlet implements ShellPorts {
   readonly #stalls: Queue.Enqueue<void>
-  /** What is handed out before there is an applier is what the log held when it was opened. */
+  /** The output from before an applier is attached: the contents of the log when it was opened. */
   #recovered: { snapshot: SnapshotFile.StoredSnapshot | undefined; entries: Array<CommittedEntry> } | undefined
   #sink: LogSink | undefined
   #failure: WalFailed | undefined
@@ -74,12 +77,15 @@ export class Outlet implements ShellPorts {
   #raft: Raft | undefined
   #alarm: Alarm | undefined
   #leader: Member | undefined
-  /** The last term in which a snapshot was said to be too large: its leader offers it again and again. */
+  /**
+   * The last term in which an oversized snapshot was reported. The leader keeps offering it, so it is reported once per
+   * term.
+   */
   #refusedInTerm = 0
-  /** The newest one; with its bytes only where a peer may ask for them. */
+  /** The newest snapshot. It is kept only if there are peers that may request it. */
   #snapshot: SnapshotFile.StoredSnapshot | undefined
   snapshotOffset = 0
-  /** Completes with the next one. */
+  /** Completes when the next snapshot is stored. */
   #kept = Deferred.makeUnsafe<void>()
 
   constructor(
@@ -94,19 +100,19 @@ export class Outlet implements ShellPorts {
 
   takeRecovered(): RecoveredEntries {
     const recovered = this.#recovered
-    assert(recovered !== undefined, "what the metadata log held is taken once")
+    assert(recovered !== undefined, "the recovered contents of the metadata log can be taken only once")
     this.#recovered = undefined
     return recovered
   }
 
   attach(sink: LogSink): void {
-    assert(this.#sink === undefined, "the metadata log has one applier")
+    assert(this.#sink === undefined, "the metadata log must have only one applier")
     this.#sink = sink
   }
 
   committed(entries: ReadonlyArray<CommittedEntry>): void {
     if (this.#sink !== undefined) return this.#sink.committed(entries)
-    assert(this.#recovered !== undefined, "the metadata log has an applier before its first proposal")
+    assert(this.#recovered !== undefined, "the metadata log must have an applier before its first proposal")
     for (const entry of entries) this.#recovered.entries.push(entry)
   }
 
@@ -144,7 +150,7 @@ export class Outlet implements ShellPorts {
 
   restored(snapshot: Snapshot): void {
     if (this.#sink !== undefined) return this.#sink.restored?.(snapshot)
-    assert(this.#recovered !== undefined, "the metadata log has an applier before its first proposal")
+    assert(this.#recovered !== undefined, "the metadata log must have an applier before its first proposal")
     this.#recovered = { snapshot: storedOf(snapshot), entries: [] }
   }
 
@@ -154,7 +160,7 @@ export class Outlet implements ShellPorts {
   }
 
   fates(fates: ReadonlyArray<ProposalFate>): void {
-    assert(this.#peers !== undefined, "proposals of a quorum of one are committed or end with the node")
+    assert(this.#peers !== undefined, "a sole voter must never lose a proposal while it runs")
     this.#sink?.fates?.(fates)
   }
 
@@ -181,7 +187,7 @@ export class Outlet implements ShellPorts {
     if (refusedSnapshot === undefined || leader === undefined || term === this.#refusedInTerm) return
     this.#refusedInTerm = term
     this.#peers?.report(
-      `This node cannot follow the metadata: it needs the snapshot of node ${leader.node}, which has ${mebibytes(refusedSnapshot.bytes)}, and takes none above ${mebibytes(refusedSnapshot.bytesMax)}. Delete topics, ACLs or configs that are not needed; it goes on by itself with the first snapshot that is small enough.`
+      `This node cannot follow the metadata log: it needs the snapshot of node ${leader.node}, which is ` + `${mebibytes(refusedSnapshot.bytes)}, but the limit is ${mebibytes(refusedSnapshot.bytesMax)}. Delete ` + "unneeded topics, ACLs or configs. The node resumes automatically once a snapshot is small enough."
     )
   }
 
@@ -220,5 +226,5 @@ export class Outlet implements ShellPorts {
 }
 
 export function noPeer(): never {
-  assert(false, "a quorum of one has nobody to talk to")
+  assert(false, "a sole voter has no peers")
 }

@@ -1,7 +1,8 @@
 /**
- * The loggers of a node as a config resource (type 8): described and changed like configs, kept nowhere.
+ * Exposes a node's loggers as a config resource (type 8). They are described and changed like configs, but are not
+ * persisted.
  *
- * The only logger is `root`. Its level cannot be removed, and there are no lists.
+ * The only logger is `root`. Its level cannot be deleted, and list operations are not supported.
  */
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { shown } from "@chronik-effect/core/config/ConfigDefinition.ts"
@@ -13,7 +14,7 @@ import { Result } from "effect"
 import { type LogLevels, ROOT_LOGGER, SETTABLE_LEVELS } from "../config/LogLevels.ts"
 import type { ConfigEntry } from "./ConfigEntries.ts"
 
-/** Kafka says no type of loggers. */
+/** Kafka reports no config type for loggers. */
 const TYPE_UNKNOWN = 0
 
 export const loggerEntries = (levels: LogLevels["Service"]): ReadonlyArray<ConfigEntry> => [
@@ -25,11 +26,11 @@ export const loggerEntries = (levels: LogLevels["Service"]): ReadonlyArray<Confi
     isSensitive: false,
     synonyms: [],
     configType: TYPE_UNKNOWN,
-    documentation: "The level of this node's log, until it stops."
+    documentation: "The log level of this node. A change lasts until the node stops."
   }
 ]
 
-/** Judges the changes and, unless they are only to be validated, makes them: there is nothing to wait for. */
+/** Validates the changes, and applies them immediately unless `validateOnly` is set. */
 export const changeLevels = (
   { resourceName, changes }: ConfigsRequest,
   nodeId: number,

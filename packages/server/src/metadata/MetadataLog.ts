@@ -1,18 +1,20 @@
 /**
- * The port to the replicated metadata log: `core/raft` over the node's WAL, as a quorum of one or with peers.
+ * The replicated metadata log: `core/raft` on top of the node's WAL, either as a sole voter or with peers.
  *
- * A proposal becomes a WAL frame on stream 0; when the frame is durable the machine commits it, and committed entries are
- * handed to the applier in order. What a snapshot covers need not stay in the WAL. The log knows nothing of what its entries
- * mean.
+ * A proposal becomes a WAL record with log id 0. Once the record is durable, the state machine can commit it, and
+ * committed entries go to the applier in order. Entries that a snapshot covers may be dropped from the WAL. The log
+ * does not interpret its entries.
  *
- * **Indexes** are Raft's: dense from 1. End offsets lie one behind the last index. Each start begins a term, whose first entry
- * has no command and moves the applier's offset only.
- * **Start** of a sole voter: the layer is complete when it leads and the first entry of its term is committed, two flights of the
- * WAL. Everything that was on disk is committed by then, so `takeRecovered` gives all of it. With other voters nothing is known
- * to be committed beyond the newest snapshot: the rest comes through the sink, once somebody leads.
+ * **Indexes** are Raft indexes, consecutive from 1. An end offset is the last index plus one. Each startup begins a new
+ * term, whose first entry has no command and only advances the applier's offset.
  *
- * `shared` is there when the log has, or may get, other participants. It deliberately forwards nothing: a proposal on a node that
- * does not lead is refused (`core/node/Forwarding` carries it).
+ * **Startup:** for a sole voter, the layer completes when the node leads and the first entry of its term is committed,
+ * which takes two group commits. Everything on disk is committed by then, so `takeRecovered` returns all of it. With
+ * other voters, only the newest snapshot is known to be committed. The rest arrives through the sink once there is a
+ * leader.
+ *
+ * `shared` is set if the log has, or may get, other members. The log deliberately does not forward proposals: a node
+ * that is not the leader rejects them, and `core/node/Forwarding` sends them to the leader.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -46,59 +48,76 @@ import * as SnapshotFile from "./SnapshotFile.ts"
 
 export type { LogNetwork, LogSink, QuorumState, RecoveredEntries, SharedLog }
 
-/** Blocks of the WAL that a start of `layerSingle` takes: one for the vote, one for the first entry of its term. */
+/** The WAL blocks that the startup of `layerSingle` uses: one for the vote and one for the first entry of the term. */
 export const START_BLOCKS = 2
 
-/** A leader that is busy for a while stays: one that has died is missed by its connections, long before this. */
+/**
+ * The election timeout is long enough for a briefly busy leader to keep its role. A crashed leader is detected much
+ * earlier, because its connections close.
+ */
 const PATIENCE = { electionTimeoutMs: 500, heartbeatMs: 100 }
 
 export class MetadataLog extends Context.Service<
   MetadataLog,
   {
-    /** What the log held when it was opened. Once: it is not kept. */
+    /**
+     * Returns the contents of the log when it was opened. Can be called only once, because the contents are not kept.
+     */
     readonly takeRecovered: () => RecoveredEntries
-    /** Who is told of commits. Once, before the first proposal. */
+    /** Sets the applier. Call it once, before the first proposal. */
     readonly attach: (sink: LogSink) => void
     /**
-     * Appends an entry. The sink gets it back with its ticket when it is committed; proposals commit in their order.
-     * `no-room`: wait on `room` and try again. `not-leader`: only where the log is shared.
+     * Appends an entry. The sink receives it with its ticket once it is committed, and proposals commit in order. After
+     * `no-room`, wait for `room` and retry. Only a shared log returns `not-leader`.
      */
     readonly propose: (payload: Uint8Array, ticket: number) => "proposed" | "no-room" | "too-large" | "not-leader"
-    /** Undefined for a node on its own. */
+    /** Undefined on a standalone node. */
     readonly shared?: SharedLog | undefined
-    /** Who takes part, as this node knows it. */
+    /** Returns this node's view of the log's leader and members. */
     readonly quorum: () => QuorumState
-    /** Completes when a refused proposal is worth another try. A wake-up, not a promise. */
+    /** Completes when a rejected proposal should be retried. The retry may be rejected again. */
     readonly room: Effect.Effect<void, WalFailed>
-    /** From the WAL: something of stream 0 is durable. Register the service for `METADATA_STREAM`. */
+    /** Called by the WAL when more of the metadata log is durable. Register this service for `METADATA_STREAM`. */
     readonly durable: () => void
-    /** From the WAL. */
+    /** Called by the WAL when it fails. */
     readonly failed: (error: WalFailed) => void
     /**
-     * From the WAL, for each segment that is sealed: repeats the vote at the head (rule 31). Were it left to `keepVote`, a log
-     * that is full to its end would have no room for the copy, and would get none before the copy is made.
+     * Called by the WAL for each sealed segment, to copy the vote to the WAL's head (rule 31). Leaving that to
+     * `keepVote` could deadlock: a full WAL has no space for the copy, and cannot free any space until the copy exists.
      */
     readonly sealed: (sequence: number) => void
-    /** Keeps an image of everything below `endOffset`; durable when it completes. */
+    /** Durably saves a snapshot of everything below `endOffset`. */
     readonly saveSnapshot: (endOffset: number, payload: Uint8Array) => Effect.Effect<void, DiskError>
-    /** End offset of the newest saved snapshot; 0 when there is none. */
+    /** Returns the end offset of the newest saved snapshot, or 0 if there is none. */
     readonly snapshotOffset: () => number
-    /** Bytes of the entries that no snapshot covers. */
+    /** Returns the size of the entries that no snapshot covers. */
     readonly bytesSinceSnapshot: () => number
-    /** End offset of the entries whose frames lie below a WAL address: what a snapshot must cover to let those bytes go. */
+    /**
+     * Returns the end offset of the entries that are stored below a WAL address. A snapshot must cover that offset
+     * before the WAL can drop those bytes.
+     */
     readonly endOffsetBelow: (address: number) => number
-    /** Completes when nothing below a WAL address is needed for the votes of this node: they are repeated at its head. */
+    /**
+     * Completes when this node's vote no longer depends on anything below a WAL address. Copies the vote to the WAL's
+     * head if necessary.
+     */
     readonly keepVote: (address: number) => Effect.Effect<void, WalFailed>
   }
 >()("chronik/MetadataLog") {
-  /** `directory`: the `metadata` folder of the data directory. `self`: the node and the id of its data directory. */
+  /**
+   * Creates the log of a standalone node. `directory` is the `metadata` folder of the data directory, and `self` holds
+   * the node id and directory id.
+   */
   static readonly layerSingle = (options: {
     readonly directory: string
     readonly self: Member
   }): Layer.Layer<MetadataLog, MetadataUnreadable | WalFailed, Wal | Disk> =>
     Layer.effect(MetadataLog, makeSingle(options.directory, options.self))
 
-  /** With peers. `bootstrap`: what the cluster began with, the same on each of its first voters and at each of their starts. */
+  /**
+   * Creates the log of a node with peers. `bootstrap` is the cluster's initial configuration, which must be the same on
+   * every founder at every startup.
+   */
   static readonly layerShared = (options: {
     readonly directory: string
     readonly self: Member
@@ -111,7 +130,7 @@ export class MetadataLog extends Context.Service<
 const LOG_FIBER: SupervisedOptions = {
   name: "metadata log",
   part: "metadata",
-  waits: { queue: "a write that found no room", deferred: "room in the log" },
+  waits: { queue: "a write that is blocked by a full WAL", deferred: "space in the WAL" },
   restart: "never"
 }
 
@@ -126,7 +145,7 @@ const makeSingle = Effect.fnUntraced(function* (directory: string, self: Member)
   const outlet = new Outlet(stalls, log.snapshot)
   const shell = new RaftShell(raft, wal, log, outlet, nowMillis)
   yield* lead(shell, wal)
-  assert(shell.raft.nextDeadline() === Number.POSITIVE_INFINITY, "a sole voter that leads needs no clock")
+  assert(shell.raft.nextDeadline() === Number.POSITIVE_INFINITY, "a sole voter that leads must have no deadline")
   yield* supervise(LOG_FIBER, writeWhenThereIsRoom(shell, wal, stalls))
   return serviceOf(shell, outlet, wal, files, log.snapshot)
 })
@@ -169,9 +188,9 @@ const makeShared = Effect.fnUntraced(function* (options: {
   const service = serviceOf(shell, outlet, wal, files, log.snapshot, shared)
   yield* supervise(
     {
-      name: "metadata snapshots of the leader",
+      name: "leader snapshot writer",
       part: "metadata",
-      waits: { queue: "a snapshot of the leader" },
+      waits: { queue: "a snapshot from the leader" },
       restart: "never",
       onDown: (cause) => outlet.broken(reasonOf(Cause.squash(cause)))
     },
@@ -189,12 +208,12 @@ const makeShared = Effect.fnUntraced(function* (options: {
   return service
 })
 
-/** A full disk is waited out, as it is for entries. */
+/** Retries the save while the disk is full, as the log does for entries. */
 const whenThereIsRoom = (save: Effect.Effect<void, DiskError>): Effect.Effect<void, DiskError> =>
   Effect.catchIf(save, isShortage, (error) =>
     Effect.andThen(
       Effect.logWarning(
-        `This node follows the metadata again when it can save the leader's snapshot. ${error.message}`
+        `This node cannot follow the metadata log until it can save the leader's snapshot. ${error.message}`
       ),
       Effect.retry(save, { while: isShortage, schedule: Schedule.spaced("1 second") })
     )
@@ -219,7 +238,7 @@ const serviceOf = (
       if (ENTRY_HEADER_BYTES + payload.length > wal.frameBytesMax) return "too-large"
       const outcome = shell.propose(payload, ticket)
       if (outcome === "not-leader" || outcome === "transferring") {
-        assert(shared !== undefined, "a quorum of one leads for as long as it runs")
+        assert(shared !== undefined, "a sole voter must stay the leader while it runs")
         return "not-leader"
       }
       return outcome === "busy" ? outlet.refuse() : outcome
@@ -238,9 +257,11 @@ const serviceOf = (
     },
     saveSnapshot: (endOffset, payload) =>
       Effect.suspend(() => {
-        // A leader's snapshot may overtake it at any time. The machine knows of that one before the disk has it.
+        // A snapshot from the leader can overtake this snapshot at any time. The state machine has it before it is on
+        // disk.
         const isOvertaken = () => endOffset <= shell.raft.firstIndex
-        // That one may wait for room for its term, which only this one can make.
+        // Save this snapshot even if it is overtaken. The leader's snapshot may be waiting for WAL space to store its
+        // term, and only this snapshot can free that space.
         const header = isOvertaken() ? shell.formerHeaderAt(endOffset - 1) : shell.headerAt(endOffset - 1)
         if (header === undefined || endOffset <= outlet.snapshotOffset) return outlet.covers(endOffset)
         const snapshot = { endOffset, ...header, payload }
@@ -262,34 +283,40 @@ const serviceOf = (
 
 const nowMillis = (): number => monotonicMicros() / 1000
 
-/** A log that names others as well cannot be led by this node alone, and one that does not name it not at all (rule 18). */
+/**
+ * Fails unless this node is the log's only member. It cannot lead alone if there are other members, and cannot lead at
+ * all if it is not a member (rule 18).
+ */
 const refuseOthers = (raft: Raft, self: Member): Effect.Effect<void, MetadataUnreadable> => {
   const { voters, learners } = raft.configuration
   const [voter] = voters
   if (voters.length === 1 && learners.length === 0 && sameMember(voter!, self)) return Effect.void
   const named = [...voters, ...learners].map(({ node, directoryId }) => `${node} (${directoryId})`).join(", ")
   const advice = [...voters, ...learners].some((member) => sameMember(member, self))
-    ? "it is a node of a cluster, so start it with --peer for itself and the others"
-    : "put back the metadata folder that belongs here"
+    ? "This node is part of a cluster, so start it with --peer for itself and the other nodes"
+    : "Restore the metadata folder that belongs to this data directory"
   return Effect.fail(
     new MetadataUnreadable({
-      message: `The metadata log belongs to ${named}, and this is ${self.node} (${self.directoryId}) on its own: ${advice}.`
+      message: `The metadata log has the members ${named}, but this is the standalone node ${self.node} ` + `(${self.directoryId}). ${advice}.`
     })
   )
 }
 
-/** Campaigns and waits for the writes that this needs: the vote, then the first entry of the term. Nobody else is asked. */
+/** Elects a sole voter, and waits for the two writes that this needs: the vote, then the first entry of the term. */
 const lead = Effect.fnUntraced(function* (shell: RaftShell, wal: Wal["Service"]) {
   shell.campaign()
   while (!shell.isReady) {
-    assert(shell.writesUnderWay > 0, "a sole voter waits for nothing but its own writes")
+    assert(shell.writesUnderWay > 0, "a sole voter must wait only for its own writes")
     yield* shell.isStalled ? wal.room : wal.flushed
     shell.resume()
     shell.durable()
   }
 })
 
-/** Ends with the WAL, which tells `failed`. Who was refused is woken when what was held up is durable. */
+/**
+ * Resumes blocked writes when the WAL has space. Rejected proposers are woken once those writes are durable. The loop
+ * ends if the WAL fails, which the WAL itself reports through `failed`.
+ */
 const writeWhenThereIsRoom = (
   shell: RaftShell,
   wal: Wal["Service"],
@@ -306,7 +333,8 @@ const writeWhenThereIsRoom = (
 const keepVote = (shell: RaftShell, wal: Wal["Service"], address: number): Effect.Effect<void, WalFailed> =>
   Effect.suspend(() => {
     const kept = shell.keepVote(address)
-    // A write under way may be what has replaced the entries below: without it a start would miss them.
+    // A write in progress may have replaced the entries below the address. Wait for it, or a restart would find neither
+    // version.
     if (kept === "durable" && shell.writesUnderWay === 0) return Effect.void
     if (kept !== "no-room") return wal.flushed
     return Effect.andThen(wal.room, keepVote(shell, wal, address))

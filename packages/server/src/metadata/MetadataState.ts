@@ -1,7 +1,7 @@
 /**
- * What the owner of the metadata image holds: the image, who waits for what, and what is on its way through the log.
+ * The state of the metadata store: the metadata image, the waiting callers, and the proposals and entries in progress.
  *
- * Plain calls, no waiting. `MetadataStore` has the fiber that owns one of these; nobody else changes it.
+ * All methods are synchronous. A fiber in `MetadataStore` owns the instance, and no other module changes it.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
@@ -18,13 +18,16 @@ import { Data, Deferred, Effect, Exit } from "effect"
 import type { MetadataLog } from "./MetadataLog.ts"
 import type { CommittedEntry } from "./RaftShell.ts"
 
-/** The proposal did not become part of the log in time, or cannot any more. It may still do so later. */
+/** A proposal was not committed in time, or the log cannot accept it. It may still be committed later. */
 export class MetadataError extends Data.TaggedError("MetadataError")<{
   readonly reason: "timeout" | "busy" | "too-large" | "stopped" | "not-leader"
   readonly message: string
 }> {}
 
-/** `whole`: the image was replaced by a leader's snapshot, and `delta` is what is different. */
+/**
+ * A listener for applied entries. `whole` is true if a snapshot from the leader replaced the image. `delta` is then the
+ * difference between the two images.
+ */
 export type MetadataListener = (delta: MetadataDelta, image: MetadataImage, whole?: boolean) => void
 
 export const PROPOSE_TIMEOUT_MS = 2_000
@@ -34,7 +37,10 @@ export interface Waiter {
   readonly ticket: number
   readonly payload: Uint8Array
   readonly acks: MetadataAcks
-  /** Once. `endOffset`: behind the entry that applied it; 0 with an answer before the commit, -1 with an error. */
+  /**
+   * Called once. `endOffset` is the index of the applied entry plus one, 0 for a response before the commit, or -1 for
+   * an error.
+   */
   readonly end: (exit: Exit.Exit<CommandResult, MetadataError>, endOffset: number) => void
 }
 
@@ -47,10 +53,10 @@ export type Event =
 export const timedOut = (timeoutMs: number): MetadataError =>
   new MetadataError({
     reason: "timeout",
-    message: `The metadata log did not commit the change within ${timeoutMs} ms. It may still do so: look before trying again.`
+    message: `The metadata log did not commit the change within ${timeoutMs} ms. It may still be committed, so check ` + "before you retry."
   })
 
-/** Everything the owner fiber owns. Plain calls, no waiting; the image is the only part that others read. */
+/** The state that the store's fiber owns. Other fibers read only the image. */
 export class State {
   image: MetadataImage
   readonly #config: BrokerConfig
@@ -58,12 +64,12 @@ export class State {
   #listeners: ReadonlyArray<MetadataListener> = []
   #nextTicket = 0
   readonly #waiters = new Map<number, Waiter>()
-  /** Registered, not yet in the log. */
+  /** Proposals that are registered but not yet in the log. */
   #unproposed: Array<Waiter> = []
-  /** Committed, not yet applied; emptied from the front as the image moves. */
+  /** Entries that are committed but not yet applied, oldest first. */
   #unapplied: Array<CommittedEntry | Snapshot> = []
   #offsetWaiters: Array<{ readonly endOffset: number; readonly wake: () => void }> = []
-  /** Called after each pass, when all that it woke has been told. */
+  /** Called after each batch of entries is applied and its waiters are woken. */
   applied: (() => void) | undefined
   #awaitsRoom = false
   #stopped: string | undefined
@@ -82,7 +88,7 @@ export class State {
     if (this.#waiters.size < WAITERS_MAX) return undefined
     return new MetadataError({
       reason: "busy",
-      message: `More than ${WAITERS_MAX} metadata changes are waiting to be committed: try again later.`
+      message: `More than ${WAITERS_MAX} metadata changes are waiting to be committed. Try again later.`
     })
   }
 
@@ -103,13 +109,16 @@ export class State {
     else this.#awaitsRoom = false
   }
 
-  /** Appends what waits to be proposed. True when the log had no room and somebody must wait for it. */
+  /**
+   * Appends the pending proposals to the log. Returns true if the log is full and the caller must start waiting for
+   * space.
+   */
   proposeWaiting(log: MetadataLog["Service"]): boolean {
     let done = 0
     let wait = false
     const refused: Array<readonly [Waiter, MetadataError]> = []
     for (const waiter of this.#unproposed) {
-      // Nobody waits for it any more: it was never in the log, so it need not get there.
+      // Skip a proposal whose caller has given up. It was never in the log, so it can be dropped.
       if (this.#waiters.has(waiter.ticket)) {
         const outcome = log.propose(waiter.payload, waiter.ticket)
         if (outcome === "no-room") {
@@ -129,8 +138,8 @@ export class State {
   }
 
   /**
-   * Rule 27: the command is tried on an image that is thrown away, so one that is lost needs no undo. A rejection waits for the
-   * commit: entries before it may change the verdict.
+   * Responds before the commit (rule 27). The command is applied to a temporary image, so nothing needs to be undone if
+   * the entry is lost. A rejection waits for the commit, because earlier entries may change the result.
    */
   #answerEarly(waiter: Waiter): void {
     if (!this.#waiters.has(waiter.ticket)) return
@@ -138,7 +147,10 @@ export class State {
     if (result._tag === "Applied") this.#end(waiter, Exit.succeed(result), 0)
   }
 
-  /** Applies all committed entries; gives the problems of listeners, which must not stop the log. */
+  /**
+   * Applies all committed entries. Returns the errors of listeners instead of throwing them, because they must not stop
+   * the log.
+   */
   applyCommitted(): ReadonlyArray<string> {
     const problems: Array<string> = []
     const woken: Array<readonly [Waiter, CommandResult, endOffset: number]> = []
@@ -151,13 +163,13 @@ export class State {
           this.image = image
           this.#notify(delta, problems, false)
           const waiter = entry.ticket === undefined ? undefined : this.#waiters.get(entry.ticket)
-          // A change of the log's own members has no result.
+          // A membership change of the log has no result.
           if (waiter !== undefined) woken.push([waiter, result ?? { _tag: "Applied" }, entry.index + 1])
         }
         applied++
       }
     } finally {
-      // Also when an entry cannot be applied: those before it have been, and are not applied again by the next run.
+      // Runs even if an entry cannot be applied, so that the next run does not apply the earlier entries again.
       this.#unapplied.splice(0, applied)
       this.#wake(woken)
     }
@@ -168,7 +180,7 @@ export class State {
     if (snapshot.index < this.image.offset) return
     const before = this.image
     this.image = decodeSnapshot(snapshot.payload)
-    assert(this.image.offset === snapshot.index + 1, "a snapshot holds the image at its index")
+    assert(this.image.offset === snapshot.index + 1, "a snapshot's image must match its index")
     this.#notify(deltaBetween(before, this.image), problems, true)
   }
 
@@ -182,7 +194,7 @@ export class State {
     }
   }
 
-  /** Waking runs the waiter's fiber at once, so it comes after everything else. */
+  /** Wakes the waiters. This must come last, because waking a waiter runs its fiber immediately. */
   #wake(woken: ReadonlyArray<readonly [Waiter, CommandResult, number]>): void {
     const offset = this.image.offset
     const reached = this.#offsetWaiters.filter((waiter) => waiter.endOffset <= offset)
@@ -197,7 +209,7 @@ export class State {
     waiter.end(exit, endOffset)
   }
 
-  /** Proposals that will not be applied, or of which this node cannot know it. */
+  /** Fails the proposals that were lost, or whose outcome this node cannot know. */
   lost(fates: ReadonlyArray<ProposalFate>): void {
     for (const { ticket, fate } of fates) {
       const waiter = this.#waiters.get(ticket)
@@ -247,13 +259,13 @@ export class State {
   }
 }
 
-/** An entry of the log's own has no command and no result: only the end of what is applied moves. */
+/** Applies one entry. An internal Raft entry has no command and no result, and only advances the image's offset. */
 export const applyEntry = (
   image: MetadataImage,
   { index, payload }: CommittedEntry
 ): { readonly image: MetadataImage; readonly delta: MetadataDelta; readonly result: CommandResult | undefined } => {
   if (payload !== undefined) return replay(image, decodeCommand(payload), index)
-  assert(index >= image.offset, `metadata entry ${index} was applied before: the image is at ${image.offset}`)
+  assert(index >= image.offset, `metadata entry ${index} was already applied: the image is at offset ${image.offset}`)
   return { image: image.with({ offset: index + 1 }), delta: EMPTY_DELTA, result: undefined }
 }
 
@@ -261,13 +273,13 @@ export const describe = (error: unknown): string =>
   error instanceof Error ? (error.stack ?? error.message) : String(error)
 
 const stoppedError = (reason: string): MetadataError =>
-  new MetadataError({ reason: "stopped", message: `The metadata log takes no more changes: ${reason}.` })
+  new MetadataError({ reason: "stopped", message: `The metadata log no longer accepts changes: ${reason}.` })
 
 const notLeader = (): MetadataError =>
-  new MetadataError({ reason: "not-leader", message: "This node does not lead the metadata log any more: ask again." })
+  new MetadataError({ reason: "not-leader", message: "This node is no longer the leader of the metadata log. Try again." })
 
 const tooLarge = (waiter: Waiter): MetadataError =>
   new MetadataError({
     reason: "too-large",
-    message: `The change takes ${waiter.payload.length} bytes, more than one entry of the metadata log may have: split it.`
+    message: `The change is ${waiter.payload.length} bytes, which is too large for one metadata log entry. Split it.`
   })

@@ -1,16 +1,17 @@
 /**
- * The node's view of the metadata log: the current image, and the way to change it.
+ * The metadata store: holds the node's current metadata image and proposes changes to it.
  *
- * One supervised fiber owns the image. It takes proposals and committed entries from its mailbox, appends the former to the log
- * and applies the latter in log order; for each applied entry it first moves the image, then calls the listeners, then wakes
- * the waiter, which was registered before its command was proposed. Proposals do not wait for each other: all that are in the
- * mailbox go into the same commit of the log.
+ * One supervised fiber owns the image. It takes proposals and committed entries from its mailbox, appends the proposals
+ * to the log, and applies the entries in log order. For each entry it updates the image, calls the listeners, and then
+ * wakes the proposer, which registered before its command was proposed. Proposals do not wait for each other: all
+ * proposals in the mailbox share one commit.
  *
- * **With peers** a proposal goes to whoever leads the log (`core/node/Forwarding`) and is answered when this node's image has
- * reached it. A leader's snapshot replaces the image: listeners are told what is different, and that it was one (`whole`).
+ * **With peers,** a proposal goes to the leader of the log (`core/node/Forwarding`) and completes when this node has
+ * applied it. A snapshot from the leader replaces the image, and listeners receive the difference with `whole` set.
  *
- * A waiter that gives up leaves nothing behind, but its command may still be applied later. The image is read without the
- * fiber: it is one immutable value. Requests are judged elsewhere (`core/metadata/Decide`) before they are proposed.
+ * A proposer that gives up leaves no state behind, but its command may still be applied later. The image is an
+ * immutable value, so reading it does not involve the fiber. Requests are validated before they are proposed
+ * (`core/metadata/Decide`).
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
@@ -49,11 +50,11 @@ import { MetadataUnreadable } from "./RaftRecovery.ts"
 const DEFECTS_A_MINUTE_MAX = 3
 
 export interface MetadataStoreOptions {
-  /** Of `node.json`. A snapshot of another cluster is refused. */
+  /** The cluster id from `node.json`. A snapshot of another cluster is rejected. */
   readonly clusterId: string
-  /** For DescribeConfigs; without it it shows what is configured. */
+  /** The bound listeners, for DescribeConfigs. If omitted, DescribeConfigs shows the configured values. */
   readonly listeners?: ReadonlyArray<ListenerAddress>
-  /** With peers. */
+  /** Set on a node with peers. */
   readonly host?: StoreHost
 }
 
@@ -61,36 +62,39 @@ export class MetadataStore extends Context.Service<
   MetadataStore,
   {
     /**
-     * Appends a command to the metadata log and waits until it is durable, committed and applied here; for what
-     * `metadata.acks=leader` covers, until it is durable on the controller.
+     * Appends a command to the metadata log, and waits until it is durable, committed and applied on this node. A
+     * command that `metadata.acks=leader` covers waits only until it is durable on the controller.
      *
-     * **Shape** the result of its apply: `Rejected` when the state had moved on since the command was decided.
-     * **Errors** `timeout` after `timeoutMs` (default 2,000): read the image once more, the command may have been applied.
+     * Returns the result of applying the command, which is `Rejected` if the state has changed since the command was
+     * validated. Fails with `timeout` after `timeoutMs` (default 2,000). The command may have been applied anyway, so
+     * check the image again.
      */
     readonly propose: (command: Command, timeoutMs?: number) => Effect.Effect<CommandResult, MetadataError>
     /** Partitions that this node has proposed to create and that are not in the image yet. */
     readonly partitionsInFlight: () => number
-    /** Undefined for a node on its own. */
+    /** Undefined on a standalone node. */
     readonly shared?: SharedStore | undefined
-    /** The image of everything applied so far. Always current, never waits. */
+    /** Returns the image of everything applied so far, without waiting. */
     readonly image: () => MetadataImage
-    /** Completes when every entry below `endOffset` is applied here. */
+    /** Completes when this node has applied every entry below `endOffset`. */
     readonly awaitOffset: (endOffset: number) => Effect.Effect<void>
     /**
-     * Called for each applied entry in order, before those who wait for it wake; synchronous, must not throw. What was there
-     * before is in `image()`. Returns the function that ends the subscription.
+     * Calls the listener for each entry applied from now on, in order, before the entry's waiters are woken. The
+     * listener is synchronous and must not throw. Use `image()` for the initial state. Returns a function that
+     * unsubscribes.
      */
     readonly subscribe: (listener: MetadataListener) => () => void
-    /** This broker's configuration in force: static values and what the metadata log says. */
+    /** Returns this broker's effective configuration: the static values with the dynamic configs on top. */
     readonly brokerConfig: () => BrokerConfig
     /**
-     * Makes that WAL segment dispensable (the settler's hook): saves a snapshot unless the newest one already covers every
-     * metadata entry in it, and repeats the node's vote at the head of the WAL unless that is a later one (rule 31).
+     * Prepares a WAL segment for recycling (rule 31); the flusher calls this. Saves a snapshot unless the newest
+     * snapshot covers all metadata entries in the segment, and copies the node's vote to the WAL's head unless it is
+     * already in a later segment.
      */
     readonly settle: (segment: { readonly endAddress: number }) => Effect.Effect<void, DiskError | WalFailed>
-    /** Completes with the reason when nothing can be proposed any more: the node stops. */
+    /** Completes with the reason when the store can no longer accept proposals. The node then stops. */
     readonly failure: Effect.Effect<string>
-    /** Waiters and entries that are open now; zero when idle. */
+    /** Returns the number of pending waiters and entries, which is 0 when the store is idle. */
     readonly pending: () => number
   }
 >()("chronik/MetadataStore") {
@@ -116,7 +120,8 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   log.attach({
     committed: (entries) => {
       Queue.offerUnsafe(mailbox, { _tag: "Committed", entries })
-      // Between the fsync and the answer nothing is gained by waiting for the next turn of the loop.
+      // Wake the fiber now. Waiting for the next event-loop tick would only add latency between the fsync and the
+      // response.
       Queue.flushUnsafe(mailbox)
     },
     failed: stop,
@@ -131,7 +136,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   const shared =
     host === undefined || log.shared === undefined ? undefined : makeShared(host, log.shared, state, mailbox)
   if (shared !== undefined) yield* Effect.addFinalizer(() => Effect.sync(() => shared.stop()))
-  // Not a failure: who waits is told, and whoever watches for failures hears nothing.
+  // A shutdown fails the waiting proposals, but does not complete `failure`.
   yield* Effect.addFinalizer(() => Effect.sync(() => state.stop("the node is stopping")))
   yield* supervise(
     {
@@ -170,15 +175,19 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
 })
 
 /**
- * End offset of the entries below a WAL address, once they are applied. It looks again whenever the image moves: another leader may
- * have replaced them by fewer, and the log of an idle cluster never gets to where they ended.
+ * Waits until the entries below a WAL address are applied, and returns their end offset. The target is recomputed after
+ * every entry, because a new leader may replace those entries with fewer, and an idle cluster would never reach the old
+ * end offset.
  */
 const appliedBelow = Effect.fnUntraced(function* (state: State, log: MetadataLog["Service"], address: number) {
   while (state.image.offset < log.endOffsetBelow(address)) yield* state.reached(state.image.offset + 1)
   return log.endOffsetBelow(address)
 })
 
-/** Saves what is applied, unless a snapshot covers everything below `upTo`. By itself whenever one is due. */
+/**
+ * Starts the fiber that saves a snapshot whenever one is due. Returns a function that saves the current image, unless a
+ * snapshot already covers everything below `upTo`.
+ */
 const makeSnapshots = Effect.fnUntraced(function* (
   state: State,
   log: MetadataLog["Service"],
@@ -195,7 +204,7 @@ const makeSnapshots = Effect.fnUntraced(function* (
     {
       name: "metadata snapshots",
       part: "metadata",
-      waits: { queue: "enough to keep a snapshot of" },
+      waits: { queue: "enough entries for a new snapshot" },
       restart: "always"
     },
     Effect.forever(
@@ -230,7 +239,7 @@ const propose = (
     const refused = state.refusal()
     if (refused !== undefined) return Effect.fail(refused)
     const answer = Deferred.makeUnsafe<CommandResult, MetadataError>()
-    // Registered before it is proposed: the apply may come before this fiber runs again.
+    // Register before proposing, because the entry may be applied before this fiber runs again.
     const waiter = state.register(encodeCommand(command), (exit) => Deferred.doneUnsafe(answer, exit))
     Queue.offerUnsafe(mailbox, { _tag: "Propose", waiter })
     return Deferred.await(answer).pipe(
@@ -239,7 +248,10 @@ const propose = (
     )
   })
 
-/** The owner fiber. Everything it has taken is in `state`, so that a restart goes on where the last run died. */
+/**
+ * The fiber that owns the image. Everything that it takes from the mailbox is kept in `state`, so a restart continues
+ * where the last run failed.
+ */
 const run = Effect.fnUntraced(function* (
   state: State,
   log: MetadataLog["Service"],
@@ -258,7 +270,10 @@ const run = Effect.fnUntraced(function* (
   }
 })
 
-/** The image of what the log held when it was opened. Listeners are not told: they start from the image. */
+/**
+ * Rebuilds the image from the contents of the log when it was opened. Listeners are not called, because they start from
+ * this image.
+ */
 const recoveredImage = (
   log: MetadataLog["Service"],
   clusterId: string
@@ -267,10 +282,10 @@ const recoveredImage = (
     try: () => {
       const { snapshot, entries } = log.takeRecovered()
       let image = snapshot === undefined ? emptyImage(clusterId) : decodeSnapshot(snapshot.payload)
-      assert(snapshot === undefined || image.offset === snapshot.endOffset, "a snapshot's name is its end offset")
+      assert(snapshot === undefined || image.offset === snapshot.endOffset, "a snapshot's image must match its end offset")
       if (image.clusterId !== clusterId) {
         throw new MetadataUnreadable({
-          message: `The metadata snapshot belongs to the cluster ${image.clusterId}, this data directory to ${clusterId}: put back the metadata folder that belongs here.`
+          message: `The metadata snapshot belongs to cluster ${image.clusterId}, but this data directory belongs to ` + `cluster ${clusterId}. Restore the metadata folder that belongs to this data directory.`
         })
       }
       for (const entry of entries) image = applyEntry(image, entry).image
@@ -279,5 +294,5 @@ const recoveredImage = (
     catch: (error) =>
       error instanceof MetadataUnreadable
         ? error
-        : new MetadataUnreadable({ message: `The metadata of this node cannot be read: ${describe(error)}` })
+        : new MetadataUnreadable({ message: `Cannot read this node's metadata: ${describe(error)}` })
   })

@@ -6,7 +6,7 @@ import { Effect, Result } from "effect"
 import type { MetadataStore } from "./MetadataStore.ts"
 import { refusalOf } from "./TopicCreation.ts"
 
-/** With `ErrorCode.NONE` the message describes the loss. */
+/** Plans the reset, and executes it if `execute` is set. On success the message describes the data loss. */
 export const resetPartition = Effect.fnUntraced(function* (
   store: MetadataStore["Service"],
   name: string,

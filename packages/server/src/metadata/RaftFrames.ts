@@ -1,22 +1,22 @@
 /**
- * Payloads of the WAL frames in which Raft keeps its log and its hard state. Both are on stream 0.
+ * The payloads of the WAL records that store Raft's log and hard state. Both use log id 0.
  *
  * ```
  *   Metadata   index u64   term u64   kind u8 (`EntryKind`)   the entry's payload
- *   Metadata   index u64   term u64 = 0   kind u8 = 3: a cut; entries at the index and beyond it are gone
- *   Vote       term u64    voted u8   node u32   directory id, UTF-8, up to the end of the frame
+ *   Metadata   index u64   term u64 = 0   kind u8 = 3: truncation; removes the entries from the index on
+ *   Vote       term u64    voted u8   node u32   directory id, UTF-8, up to the end of the record
  * ```
- * Little-endian. Checksums and lengths are the WAL's. The last Vote frame counts; a Metadata frame replaces whatever an earlier
- * one holds at its index and beyond it. Deliberately not here: where frames go, and when.
+ * Integers are little-endian. The WAL provides checksums and lengths. The last Vote record wins. A Metadata record
+ * replaces all earlier entries at and after its index. `RaftShell` decides when records are written.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { type Entry, EntryKind, type HardState } from "@chronik-effect/core/raft/Entry.ts"
 
-/** The stream number of the metadata log's frames in the WAL. */
+/** The log id of the metadata log in the WAL. */
 export const METADATA_STREAM = 0
 
-/** What a frame of kind Metadata holds before the entry's payload. */
+/** The size of the header that precedes the entry's payload in a Metadata record. */
 export const ENTRY_HEADER_BYTES = 17
 
 const VOTE_HEADER_BYTES = 13
@@ -31,7 +31,7 @@ export const writeEntryFrame = (into: Uint8Array, at: number, entry: Entry): voi
   into.set(entry.payload, at + ENTRY_HEADER_BYTES)
 }
 
-/** Kind of a frame that holds no entry. */
+/** The kind of a truncation record, which holds no entry. */
 const CUT = 3
 export const CUT_FRAME_BYTES = ENTRY_HEADER_BYTES
 
@@ -41,13 +41,13 @@ export const writeCutFrame = (into: Uint8Array, at: number, index: number): void
   into[at + 16] = CUT
 }
 
-/** The index of a cut; undefined for a frame that holds an entry. */
+/** Returns the index of a truncation record, or undefined if the record holds an entry. */
 export const readCutFrame = (bytes: Uint8Array, at: number): number | undefined =>
   bytes[at + 16] === CUT ? readUint64(bytes, at) : undefined
 
-/** The payload is a copy: the bytes of a recovered frame live only as long as the visit. */
+/** Reads an entry. The payload is copied, because a recovered record's bytes are valid only during the visitor call. */
 export const readEntryFrame = (bytes: Uint8Array, at: number, length: number): Entry => {
-  assert(length >= ENTRY_HEADER_BYTES, "a frame of the metadata log holds an index, a term and a kind")
+  assert(length >= ENTRY_HEADER_BYTES, "a metadata log record must have an index, a term and a kind")
   return {
     index: readUint64(bytes, at),
     term: readUint64(bytes, at + 8),
@@ -59,7 +59,7 @@ export const readEntryFrame = (bytes: Uint8Array, at: number, length: number): E
 const entryKind = (kind: number): EntryKind => {
   assert(
     kind === EntryKind.Noop || kind === EntryKind.Command || kind === EntryKind.Configuration,
-    `an entry of the metadata log has a kind that is known, not ${kind}`
+    `a metadata log entry has the unknown kind ${kind}`
   )
   return kind
 }
@@ -75,7 +75,7 @@ export const encodeHardState = ({ term, vote }: HardState): Uint8Array => {
 }
 
 export const readVoteFrame = (bytes: Uint8Array, at: number, length: number): HardState => {
-  assert(length >= VOTE_HEADER_BYTES, "a vote in the log holds a term and a node")
+  assert(length >= VOTE_HEADER_BYTES, "a vote record must have a term and a node")
   const term = readUint64(bytes, at)
   if (bytes[at + 8] === 0) return { term, vote: null }
   const directoryId = utf8Text(bytes.subarray(at + VOTE_HEADER_BYTES, at + length))
@@ -93,7 +93,7 @@ const readUint32 = (bytes: Uint8Array, at: number): number =>
   (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
 
 const writeUint64 = (into: Uint8Array, at: number, value: number): void => {
-  assert(Number.isSafeInteger(value) && value >= 0, "indexes and terms are safe integers")
+  assert(Number.isSafeInteger(value) && value >= 0, "indexes and terms must be safe integers")
   writeUint32(into, at, value % TWO_32)
   writeUint32(into, at + 4, Math.floor(value / TWO_32))
 }

@@ -1,9 +1,10 @@
 /**
- * What the disk gives Raft back at a start: the newest whole snapshot, the entries in the WAL behind it, the last hard state.
+ * Recovers Raft's state at startup: the newest intact snapshot, the WAL entries after it, and the last hard state.
  *
- * A frame replaces what earlier frames hold at its index and beyond: the log was cut there before it was written. Whatever is
- * missing between snapshot and entries, or was in a snapshot that is damaged, is noticed and keeps the node from starting:
- * going on without it would lose topics, or a vote. Everything that is read is durable: the WAL has seen to that.
+ * A WAL record replaces all earlier entries at and after its index, because the log was truncated there before the
+ * record was written. If entries are missing between the snapshot and the WAL, or existed only in a damaged snapshot,
+ * the node does not start: continuing would lose topics or a vote. The WAL guarantees that everything read here is
+ * durable.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import {
@@ -21,10 +22,10 @@ import { EntryPlaces } from "./EntryPlaces.ts"
 import { METADATA_STREAM, readCutFrame, readEntryFrame, readVoteFrame } from "./RaftFrames.ts"
 import { type SnapshotFiles, type StoredSnapshot, snapshotOf } from "./SnapshotFile.ts"
 
-/** What is on disk does not give the metadata back. Starting without it would lose topics, so the node does not start. */
+/** The metadata cannot be recovered from disk. The node does not start, because it would lose topics. */
 export class MetadataUnreadable extends Data.TaggedError("MetadataUnreadable")<{
   readonly message: string
-  /** The message without its advice; set only if stored bytes are wrong or missing. */
+  /** The message without its advice. Set only if stored bytes are corrupt or missing. */
   readonly damage?: string
 }> {}
 
@@ -33,16 +34,17 @@ export interface RecoveredLog {
   /** The file behind `recovered.snapshot`. */
   readonly snapshot: StoredSnapshot | undefined
   readonly places: EntryPlaces
-  /** Where the last Vote frame lies; -1 when there is none. */
+  /** The WAL address of the last Vote record, or -1 if there is none. */
   readonly voteAddress: number
 }
 
 export interface RecoverOptions {
-  /** The configuration of a cluster that begins. */
+  /** The initial configuration of a new cluster. */
   readonly bootstrap: Configuration
   /**
-   * Nobody else votes, so a vote that is gone (a WAL without syncs and a power cut) contradicts nobody: this node goes on in a
-   * later term. Anywhere else it must not vote again, and does not start (rules 18 and 33).
+   * Whether this node is the only voter. A vote can be lost in a power failure if the WAL is not synced. A sole voter
+   * then continues in a later term, because no other node saw the vote. Any other node must not vote again, so it does
+   * not start (rules 18 and 33).
    */
   readonly isAlone: boolean
 }
@@ -67,9 +69,9 @@ export const recoverLog: (
     if (kind === FrameKind.Vote) frames.vote(readVoteFrame(payload, at, length), address)
   })
   if (frames.gapAt !== undefined) return yield* lost(frames.endIndex, frames.gapAt)
-  // Of a log that a leader's snapshot has replaced, and whose cut did not get to the disk any more.
+  // These entries were replaced by a snapshot from the leader, but the truncation record did not reach the disk.
   if ((frames.entries[0]?.term ?? 0) < (snapshot?.term ?? 0)) frames.cut(frames.entries[0]?.index ?? 0)
-  // The name of a damaged snapshot still says how far the metadata went.
+  // The file name of a damaged snapshot still shows how far the metadata log had reached.
   for (const { endOffset } of damaged) {
     if (endOffset > frames.endIndex) return yield* lost(frames.endIndex, endOffset)
   }
@@ -77,7 +79,7 @@ export const recoverLog: (
   let { hardState } = frames
   if (lastTerm > hardState.term) {
     if (!options.isAlone) return yield* voteLost(lastTerm, hardState.term)
-    yield* Effect.logWarning(`The vote of term ${lastTerm} is gone from the write-ahead log; the node goes on alone.`)
+    yield* Effect.logWarning(`The vote of term ${lastTerm} is missing from the write-ahead log. The node continues because it is the ` + "only voter.")
     hardState = { term: lastTerm, vote: null }
   }
   return {
@@ -93,13 +95,16 @@ export const recoverLog: (
   }
 })
 
-/** Puts the frames together in the order of the WAL. */
+/** Rebuilds the log from its records, in WAL order. */
 class Frames {
   readonly entries: Array<Entry> = []
   readonly places = new EntryPlaces()
   hardState: HardState = INITIAL_HARD_STATE
   voteAddress = -1
-  /** Index of the first frame that does not continue the log. A later one that does replaces it, and nothing is missing. */
+  /**
+   * The index of the first record that leaves a gap in the log. A later record that continues the log replaces it and
+   * clears the gap.
+   */
   gapAt: number | undefined
   readonly #snapshotIndex: number
 
@@ -107,7 +112,7 @@ class Frames {
     this.#snapshotIndex = snapshotIndex
   }
 
-  /** The index that would come next. */
+  /** The index of the next entry. */
   get endIndex(): number {
     return this.#snapshotIndex + this.entries.length + 1
   }
@@ -122,12 +127,12 @@ class Frames {
     this.entries.splice(Math.max(0, index - this.#snapshotIndex - 1))
     this.places.cut(index)
     if (index <= this.#snapshotIndex) return
-    assert((this.entries.at(-1)?.term ?? 0) <= entry.term, "terms in the metadata log never fall")
+    assert((this.entries.at(-1)?.term ?? 0) <= entry.term, "terms in the metadata log must never decrease")
     this.entries.push(entry)
     this.places.add(index, address, length)
   }
 
-  /** A leader's snapshot took the place of the log: whatever an earlier frame holds at `index` and beyond is gone. */
+  /** Removes the entries at and after `index`, because a snapshot from the leader replaced the log. */
   cut(index: number): void {
     if (this.gapAt !== undefined && this.gapAt >= index) this.gapAt = undefined
     this.entries.splice(Math.max(0, index - this.#snapshotIndex - 1))
@@ -136,11 +141,11 @@ class Frames {
 
   vote(state: HardState, address: number): void {
     const held = this.hardState
-    assert(state.term >= held.term, "terms in the votes of the log never fall")
-    // One vote a term (Raft section 5.2): a second one would have been told to somebody else.
+    assert(state.term >= held.term, "terms in vote records must never decrease")
+    // A node votes once per term (Raft section 5.2). A second vote would have gone to another candidate.
     assert(
       state.term > held.term || held.vote === null || (state.vote !== null && sameMember(state.vote, held.vote)),
-      "a vote in the log is never taken back within its term"
+      "a vote must never change within its term"
     )
     this.hardState = state
     this.voteAddress = address
@@ -152,12 +157,12 @@ const unreadable = (damage: string, advice: string): Effect.Effect<never, Metada
 
 const lost = (from: number, end: number): Effect.Effect<never, MetadataUnreadable> =>
   unreadable(
-    `The metadata log is damaged: entries ${from} to ${end - 1} are in no whole snapshot and not in the write-ahead log.`,
-    "Restore the metadata folder of the data directory from a copy, or begin with an empty data directory."
+    `The metadata log is damaged: entries ${from} to ${end - 1} are neither in an intact snapshot nor in the ` + "write-ahead log.",
+    "Restore the metadata folder of the data directory from a backup, or start with an empty data directory."
   )
 
 const voteLost = (entryTerm: number, term: number): Effect.Effect<never, MetadataUnreadable> =>
   unreadable(
-    `The metadata log is damaged: it has entries of term ${entryTerm}, and the last vote in the write-ahead log is of term ${term}.`,
-    "Restore the whole data directory from a copy, or begin with an empty one."
+    `The metadata log is damaged: it has entries from term ${entryTerm}, but the last vote in the write-ahead ` + `log is from term ${term}.`,
+    "Restore the whole data directory from a backup, or start with an empty data directory."
   )

@@ -1,23 +1,25 @@
 /**
- * Drives `core/raft` over the WAL: the one owner of the machine, its writes and its place in the log of the node.
+ * The I/O shell that drives `core/raft` over the WAL. It is the only owner of the state machine and of its WAL writes.
  *
- * Every input (a proposal, durability, room) ends in one loop: take what the machine has produced, write it as frames, hand out
- * its messages, hand committed entries to the applier, and again until it has nothing more. All of it is synchronous: the
- * machine never waits, and neither does whoever calls. A call from inside the loop (the applier proposes something) adds its
- * input and leaves the rest to the loop that runs.
+ * Every input (a proposal, a durability notification, free space) runs the same loop until the state machine has no
+ * more output: write its records to the WAL, send its messages, and pass committed entries to the applier. Everything
+ * is synchronous, so neither the state machine nor the caller ever waits. A reentrant call, such as a proposal from the
+ * applier, adds its input and leaves the rest to the running loop.
  *
- * **Order** frames go into the WAL in the order of the machine's writes, and `advance` is called for a write only when the WAL
- * says that its last frame is durable. A write that finds no room is held with what comes after it; proposals are refused
- * meanwhile, so what is held is one write and what the machine makes by itself.
- * **Failure** when the WAL fails nothing is advanced any more. A broken invariant of the machine ends it the same way: it
- * takes no further input, and the applier is told.
- * **Votes** (rule 31) `keepVote` repeats the last Vote frame at the head of the WAL. It is called when a segment is sealed, while
- * the next one still has room, and answers whether a segment may be recycled.
+ * **Order:** records enter the WAL in the order of the state machine's writes, and `advance` is called for a write only
+ * when its last record is durable. If the WAL is full, the write is queued along with all later writes. Proposals are
+ * rejected meanwhile, so the queue holds only that write and the writes that the state machine generates itself.
  *
- * **Snapshots of a leader** replace the whole log: its term becomes durable, then the file is saved, and only then does anything that
- * follows it get into the WAL, behind a frame that cuts what was there before.
+ * **Failure:** after the WAL fails, nothing advances. A broken invariant in the state machine has the same effect: the
+ * shell accepts no more input and notifies the applier.
  *
- * It deliberately has no fiber, no clock and no socket, and knows nothing of what entries mean.
+ * **Votes** (rule 31): `keepVote` copies the last Vote record to the head of the WAL. It is called when a segment is
+ * sealed, while the next segment still has space. Its result says whether a segment may be recycled.
+ *
+ * **A snapshot from the leader** replaces the whole log. First its term becomes durable, then the file is saved. Only
+ * then do later entries enter the WAL, after a record that truncates the old log.
+ *
+ * The shell deliberately has no fiber, timer or socket, and does not interpret entries.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import {
@@ -45,47 +47,52 @@ import type { RecoveredLog } from "./RaftRecovery.ts"
 
 export interface CommittedEntry {
   readonly index: number
-  /** Undefined: an entry of the log's own, such as the first of a term. The state moves on to it unchanged. */
+  /**
+   * Undefined for an internal Raft entry, such as the first entry of a term. Such an entry only advances the offset.
+   */
   readonly payload: Uint8Array | undefined
-  /** What the proposer gave to `propose`; undefined for entries of another node or an earlier run. */
+  /** The ticket that was passed to `propose`. Undefined for entries from another node or an earlier process run. */
   readonly ticket: number | undefined
 }
 
-/** What the shell hands out. Called in order, synchronously, and only with something. */
+/** The shell's outputs. They are called synchronously, in order, and never with an empty list. */
 export interface ShellPorts {
   readonly committed: (entries: ReadonlyArray<CommittedEntry>) => void
-  /** The state is another one altogether: a leader's snapshot takes the place of the log up to its index. */
+  /** Replaces the applied state with a snapshot from the leader, which covers the log up to its index. */
   readonly restored: (snapshot: Snapshot) => void
-  /** Saves a leader's snapshot; `saved` follows when it is durable. */
+  /** Saves a snapshot from the leader, and calls `saved` when it is durable. */
   readonly save: (snapshot: Snapshot, saved: () => void) => void
-  /** To the peers, in this order, at once. */
+  /** Sends the messages to the peers immediately, in order. */
   readonly send: (messages: ReadonlyArray<Message>) => void
   readonly fates: (fates: ReadonlyArray<ProposalFate>) => void
   readonly reads: (reads: ReadonlyArray<ReadOutcome>) => void
-  /** A frame found no room in the WAL: call `resume` when there is some. */
+  /** Called when the WAL has no space for a record. Call `resume` when it has space again. */
   readonly stalled: () => void
-  /** The machine broke an invariant: nothing is committed any more. */
+  /** Called when the state machine has broken an invariant. Nothing more is committed. */
   readonly broken: (reason: string) => void
-  /** There is more to apply: calls `goOn` when others had their turn. False: nobody else is there yet, go on at once. */
+  /**
+   * Pauses applying, and calls `goOn` after other work has run. Returns false if there is no other work yet and
+   * applying should continue immediately.
+   */
   readonly pause: (goOn: () => void) => boolean
-  /** The machine came to rest: call `tick` at this time. */
+  /** Called when the state machine is idle, with the time at which `tick` must be called. */
   readonly rests: (nextDeadlineMs: number) => void
 }
 
-/** A write whose frames are in the WAL and not yet known to be durable. */
+/** A write whose records are in the WAL but not yet known to be durable. */
 interface Written {
   readonly sequence: number
-  /** Where its last frame ends. */
+  /** The WAL address at which its last record ends. */
   readonly endAddress: number
 }
 
-/** What a snapshot has to say of the log. */
+/** The Raft state that a snapshot stores with its payload. */
 interface Header {
   readonly term: number
   readonly configuration: Configuration
 }
 
-/** After so long of applying, others have their turn: one that campaigns or beats must not wait for a fail-over's commands. */
+/** How long to apply entries before yielding. Elections and heartbeats must not wait for the commands of a failover. */
 const SLICE_MS = 5
 
 type ShellWal = Pick<Wal["Service"], "reserve" | "chunkAt" | "placeAt" | "durableAddress" | "segmentBytes">
@@ -96,29 +103,35 @@ export class RaftShell {
   readonly #wal: ShellWal
   readonly #ports: ShellPorts
   readonly #now: () => number
-  /** Of the snapshot that the applier begins with; 0 when there is none. */
+  /** The index of the snapshot that the applier starts from, or 0 if there is none. */
   readonly #recoveredIndex: number
-  /** Writes that are not or only in part in the WAL, and how far the first one got. */
+  /** The writes that are not completely in the WAL yet. The next two fields track the progress of the first write. */
   readonly #unwritten: Array<Write> = []
   #entriesWritten = 0
   #voteWritten = false
   readonly #written: Array<Written> = []
-  /** Proposals that may be answered before they are committed, in their order. */
+  /** The proposals that may be acknowledged before they are committed, in order. */
   readonly #early: Array<{ readonly index: number; readonly term: number; readonly answer: () => void }> = []
-  /** The last hard state that is in the WAL, and where: at -1 while there is none. */
+  /** The last hard state in the WAL, and its address. The address is -1 if there is none. */
   #hardState: HardState
   #voteAddress: number
-  /** The snapshot of the first write that waits: being saved, or saved. */
+  /**
+   * The state of the first queued write's snapshot: undefined before the save starts, false during it, and true
+   * afterward.
+   */
   #snapshotSaved: boolean | undefined
-  /** Of the last entry that was handed out: the machine forgets it as soon as it has a leader's snapshot. */
+  /**
+   * The header of the last entry that went to the applier. The state machine discards it when it receives a snapshot
+   * from the leader.
+   */
   #lastHanded: { readonly index: number; readonly header: Header } | undefined
-  /** Spent on applying since others last had their turn, over all inputs: one read of a socket may bring many. */
+  /** The time spent applying since the last yield, summed over all inputs, because one socket read can deliver many. */
   #appliedMs = 0
   #applies = true
   #running = false
   #ended = false
 
-  /** `now`: the monotonic clock, in milliseconds. */
+  /** `now` returns monotonic time in milliseconds. */
   constructor(raft: Raft, wal: ShellWal, log: RecoveredLog, ports: ShellPorts, now: () => number) {
     this.raft = raft
     this.places = log.places
@@ -131,40 +144,40 @@ export class RaftShell {
     this.#voteAddress = log.voteAddress
   }
 
-  /** A write waits for room in the WAL. */
+  /** Whether a write is waiting for space in the WAL. */
   get isStalled(): boolean {
     return this.#unwritten.length > 0
   }
 
-  /** Writes that the machine waits for, in the WAL or before it. */
+  /** The number of writes that are not durable yet, whether they are queued or already in the WAL. */
   get writesUnderWay(): number {
     return this.#unwritten.length + this.#written.length
   }
 
   /**
-   * Leads, and has handed out everything up to an entry of its own term, hence everything that earlier terms left
-   * (Raft section 5.4.2, dissertation 3.6.2).
+   * Whether this node leads and has applied an entry of its own term, and therefore everything from earlier terms (Raft
+   * section 5.4.2, dissertation 3.6.2).
    */
   get isReady(): boolean {
     return this.raft.leaderReady && this.raft.appliedIndex === this.raft.commitIndex
   }
 
-  /** Begins: hands out what the log gave back. */
+  /** Starts the shell and delivers the recovered state. */
   start(): void {
     this.#run()
   }
 
-  /** A message of a peer came. */
+  /** Processes a message from a peer. */
   step(message: Message): void {
     this.#input(() => this.raft.step(this.#now(), message))
   }
 
-  /** The machine's `nextDeadline` has passed. */
+  /** Call this when the state machine's `nextDeadline` has passed. */
   tick(): void {
     this.#input(() => this.raft.tick(this.#now()))
   }
 
-  /** Any other input of the machine. What it answers is the caller's. */
+  /** Runs any other input on the state machine and returns its result. */
   ask<A>(input: (raft: Raft, nowMs: number) => A): A | undefined {
     let answer: A | undefined
     this.#input(() => {
@@ -179,7 +192,7 @@ export class RaftShell {
     this.#run()
   }
 
-  /** Asks to lead now. A sole voter wins without asking anybody. */
+  /** Starts an election now. A sole voter wins without sending any message. */
   campaign(): void {
     this.raft.campaign(this.#now())
     this.#run()
@@ -192,7 +205,10 @@ export class RaftShell {
     return outcome
   }
 
-  /** Calls `answer` when the entry just proposed is durable here, unless it is committed by then or this leadership is over. */
+  /**
+   * Calls `answer` when the entry that was just proposed is durable on this node, unless it is committed by then or
+   * this node has lost its leadership.
+   */
   answerEarly(answer: () => void): void {
     this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, answer })
   }
@@ -209,7 +225,7 @@ export class RaftShell {
     }
   }
 
-  /** From the WAL: more of it is durable. */
+  /** Called when more of the WAL is durable. */
   durable(): void {
     if (this.#ended) return
     const durableAddress = this.#wal.durableAddress()
@@ -223,31 +239,34 @@ export class RaftShell {
     this.#answerDurable()
   }
 
-  /** There may be room in the WAL again. */
+  /** Retries the queued writes, because the WAL may have space again. */
   resume(): void {
     if (this.isStalled) this.#run()
   }
 
-  /** The WAL has failed. Nothing that is under way becomes durable: no advance follows. */
+  /** Stops the shell after the WAL has failed. Pending writes will never become durable, so nothing advances. */
   end(): void {
     this.#ended = true
   }
 
-  /** What a snapshot of everything up to `index` has to say of the log. The index was handed out. */
+  /** Returns the header for a snapshot up to `index`, which must have been applied. */
   headerAt(index: number): Header {
     const term = this.raft.termAt(index)
     const configuration = this.raft.configurationAt(index)
-    assert(index <= this.raft.appliedIndex, "a snapshot is taken of what has been applied")
-    assert(term !== undefined && configuration !== undefined, "a snapshot is newer than the one before")
+    assert(index <= this.raft.appliedIndex, "a snapshot must cover only applied entries")
+    assert(term !== undefined && configuration !== undefined, "a snapshot must be newer than the previous snapshot")
     return { term, configuration }
   }
 
-  /** The same behind a leader's snapshot, where the applier has not got that one yet. */
+  /**
+   * Like `headerAt`, for use when the state machine has a snapshot from the leader that the applier has not received
+   * yet.
+   */
   formerHeaderAt(index: number): Header | undefined {
     return this.#lastHanded?.index === index ? this.#lastHanded.header : undefined
   }
 
-  /** A snapshot up to `index` is durable: the log may forget what it covers. */
+  /** Reports that a snapshot up to `index` is durable, so the log may drop the entries that it covers. */
   snapshotSaved(index: number, totalBytes: number): void {
     const { term, configuration } = this.headerAt(index)
     this.places.covered(index)
@@ -257,8 +276,9 @@ export class RaftShell {
   }
 
   /**
-   * The last vote lies at or beyond `address`, if need be as a copy made now (rule 31). `durable`: nothing below is needed for
-   * votes any more. `written`: when the WAL has been flushed. `no-room`: try again.
+   * Ensures that the last vote is stored at or after `address`, and writes a copy if necessary (rule 31). Returns
+   * `durable` if the vote no longer depends on anything below the address, `written` if that will be true after the
+   * next WAL flush, or `no-room` if the caller must retry.
    */
   keepVote(address: number): "durable" | "written" | "no-room" {
     const none = this.#voteAddress < 0
@@ -292,7 +312,7 @@ export class RaftShell {
     this.#ports.rests(this.raft.nextDeadline())
   }
 
-  /** A defect ends the machine: what it would say after it cannot be trusted. */
+  /** Runs `body`, and stops the shell if it throws. After a defect, the state machine's output cannot be trusted. */
   #guarded(body: () => void): void {
     try {
       body()
@@ -304,7 +324,7 @@ export class RaftShell {
     }
   }
 
-  /** Puts what waits into the WAL, in order, as far as there is room. */
+  /** Writes the queued writes to the WAL, in order, until the WAL is full. */
   #write(): void {
     for (let write = this.#unwritten[0]; write !== undefined; write = this.#unwritten[0]) {
       if (write.snapshot !== undefined && !this.#isSaved(write, write.snapshot)) return
@@ -318,10 +338,11 @@ export class RaftShell {
     }
   }
 
-  /** A snapshot of the first write that waits is durable; it begins to be saved when its term is. */
+  /** Whether the snapshot of the first queued write is durable. Starts saving it once its term is durable. */
   #isSaved({ hardState, sequence }: Write, snapshot: Snapshot): boolean {
     if (this.#snapshotSaved !== undefined) return this.#snapshotSaved
-    // A start takes a snapshot of a later term than the last vote's for a sign that votes are lost.
+    // Write the vote first. At startup, a snapshot with a later term than the last vote is treated as a sign of lost
+    // votes.
     if (hardState !== undefined && !this.#voteWritten) {
       const endAddress = this.#putVote(hardState, sequence)
       if (endAddress < 0) {
@@ -329,7 +350,7 @@ export class RaftShell {
         return false
       }
       this.#voteWritten = true
-      // With it the writes before this one are durable, and no more.
+      // When this vote is durable, all earlier writes are durable, but this write is not yet.
       this.#written.push({ sequence: sequence - 1, endAddress })
     }
     if (this.#written.length > 0) return false
@@ -342,14 +363,17 @@ export class RaftShell {
     return this.#snapshotSaved
   }
 
-  /** Where the write's last frame ends; -1 when there is no room for the rest of it. Goes on where it stopped. */
+  /**
+   * Writes the remaining records of a write. Returns the end address of the last record, or -1 if the WAL is full. The
+   * next call continues where this call stopped.
+   */
   #put(write: Write): number {
     const { hardState, snapshot, entries, sequence } = write
     assert(
       hardState !== undefined || snapshot !== undefined || entries.length > 0,
-      "a write has something to become durable"
+      "a write must not be empty"
     )
-    assert(sequence > 0, "the sequence of a write says in the WAL's notification that there is news")
+    assert(sequence > 0, "a write's sequence must be positive, because 0 requests no notification from the WAL")
     let end = -1
     if (hardState !== undefined && !this.#voteWritten) {
       end = this.#putVote(hardState, entries.length === 0 && snapshot === undefined ? sequence : 0)
@@ -378,7 +402,10 @@ export class RaftShell {
     return address + length
   }
 
-  /** Entries from `index` on are gone: what a snapshot has replaced must not come back with the next start. */
+  /**
+   * Writes a record that removes the entries from `index` on, so that entries replaced by a snapshot do not reappear at
+   * the next startup.
+   */
   #putCut(index: number, news: number): number {
     const address = this.#wal.reserve(FrameKind.Metadata, METADATA_STREAM, CUT_FRAME_BYTES, news)
     if (address < 0) return -1
@@ -387,7 +414,7 @@ export class RaftShell {
   }
 
   #putVote(state: HardState, news: number): number {
-    assert(state.term >= this.#hardState.term, "the term never falls")
+    assert(state.term >= this.#hardState.term, "the term must never decrease")
     const bytes = encodeHardState(state)
     const address = this.#wal.reserve(FrameKind.Vote, METADATA_STREAM, bytes.length, news)
     if (address < 0) return -1
@@ -410,9 +437,9 @@ export class RaftShell {
     for (const one of apply) {
       if (one._tag === "Snapshot") {
         last = one.snapshot.index
-        // What the applier begins with it has from the recovery.
+        // The applier already has this snapshot from recovery.
         if (last === this.#recoveredIndex) continue
-        assert(entries.length === 0, "a snapshot is handed out before the entries behind it")
+        assert(entries.length === 0, "a snapshot must be applied before the entries that follow it")
         this.raft.applied(last)
         this.#lastHanded = undefined
         this.#ports.restored(one.snapshot)
@@ -422,7 +449,8 @@ export class RaftShell {
         entries.push({ index, payload: kind === EntryKind.Command ? payload : undefined, ticket: one.ticket })
       }
     }
-    // Before it is handed out: whoever is woken by that may save a snapshot of it at once.
+    // Mark the entries as applied before delivering them, because a woken fiber may save a snapshot of them
+    // immediately.
     this.raft.applied(last)
     if (entries.length === 0) return
     this.#lastHanded = { index: last, header: this.headerAt(last) }

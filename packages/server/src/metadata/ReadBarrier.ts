@@ -1,20 +1,22 @@
 /**
- * Readers that wait until the image holds everything that was committed when they came (ReadIndex).
+ * A read barrier (Raft's ReadIndex): makes callers wait until the metadata image includes everything that was committed
+ * when they arrived.
  *
- * All who come in one callback share a question to the leader of the log; one that was sent answers nobody who came after it. A question
- * is lost with the leader that it went to: the next one is asked as soon as it is known.
+ * All callers in the same callback share one request to the leader of the log. A request that was already sent cannot
+ * serve a later caller. If the leader changes, the request is lost and is sent again as soon as the new leader is
+ * known.
  */
 import type { ReadOutcome } from "@chronik-effect/core/raft/Ready.ts"
 import type { Alarm } from "../actor/Alarm.ts"
 import { afterCallback } from "../io/Turn.ts"
 
-/** After a refusal, unless another leader comes before. */
+/** The delay before a rejected request is retried. A leader change triggers the retry earlier. */
 const RETRY_MS = 25
 
 export interface BarrierPorts {
   readonly nowMs: () => number
   readonly alarm: (ring: () => void) => Alarm
-  /** Comes back through `answered`, in any case. */
+  /** Sends a ReadIndex request. Its outcome always arrives through `answered`. */
   readonly readIndex: (ticket: number) => void
   readonly whenApplied: (endOffset: number, wake: () => void) => void
 }
@@ -29,7 +31,7 @@ export class ReadBarrier {
   readonly #expiry: Alarm
   readonly #retry: Alarm
   readonly #waiting = new Set<Reader>()
-  /** Those of them for whom no question is on its way. */
+  /** The waiting readers that no request in flight covers. */
   readonly #unasked = new Set<Reader>()
   readonly #questions = new Map<number, ReadonlyArray<Reader>>()
   #nextTicket = 0
@@ -40,7 +42,7 @@ export class ReadBarrier {
     this.#retry = ports.alarm(this.#ask)
   }
 
-  /** `done` is called once: with false when nobody could say in time how far the log is committed. */
+  /** Calls `done` once. Its argument is false if the commit index could not be confirmed in time. */
   wait(timeoutMs: number, done: Reader["done"]): void {
     const reader = { expiresMs: this.#ports.nowMs() + timeoutMs, done }
     this.#waiting.add(reader)

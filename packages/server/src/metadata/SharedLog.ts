@@ -1,51 +1,56 @@
-/** The metadata log as one of several participants: who leads and takes part, and what may be asked of its machine. */
+/**
+ * The interface of a metadata log with several members: its leader, its membership, and the operations on its Raft
+ * state machine.
+ */
 import { type Configuration, type Entry, EntryKind, type Member, sameMember } from "@chronik-effect/core/raft/Entry.ts"
 import type { Message } from "@chronik-effect/core/raft/Message.ts"
 import type { MembershipChange, Raft } from "@chronik-effect/core/raft/Raft.ts"
 import type { Abstention } from "./Abstention.ts"
 import type { RaftShell } from "./RaftShell.ts"
 
-/** Offsets are exclusive ends. */
+/** This node's view of the quorum. Offsets are exclusive end offsets. */
 export interface QuorumState {
   readonly leader: Member | undefined
   readonly term: number
   readonly committedOffset: number
   readonly configuration: Configuration
-  /** Of this node; of the others only where this one leads. */
+  /** Returns a member's log end offset. The offsets of other members are known only while this node is the leader. */
   readonly endOffsetOf: (member: Member) => number | undefined
 }
 
-/** What a log with several participants can do besides. */
+/** The additional operations of a log with several members. */
 export interface SharedLog {
   readonly leads: () => boolean
   readonly leader: () => Member | undefined
   readonly term: () => number
-  /** While this node leads: when it asked the question by which a majority last confirmed that. */
+  /** While this node leads, returns the send time of the last request by which a majority confirmed its leadership. */
   readonly confirmedMs: () => number
-  /** The leader before this one, when it was silent. */
+  /** Returns the previous leader, if it was replaced because it stopped responding. */
   readonly missed: () => Member | undefined
-  /** The connection to a node broke. */
+  /** Reports that the connection to a node has broken. */
   readonly disconnected: (node: number) => void
   readonly configuration: () => Configuration
-  /** This node leads, and everything that its predecessors committed lies below `endOffset`. */
+  /** Whether this node leads and everything that earlier leaders committed is below `endOffset`. */
   readonly isSettledBelow: (endOffset: number) => boolean
   readonly step: (message: Message) => void
-  /** Asks to lead, now. Others that hear a leader say no. */
+  /** Starts an election now. Voters that are in contact with a leader reject it. */
   readonly campaign: () => void
-  /** Comes back through `LogSink.reads`. */
+  /** Starts a ReadIndex request. The outcome arrives through `LogSink.reads`. */
   readonly readIndex: (ticket: number) => void
   readonly leaseHolds: () => boolean
-  /** `metadata.acks=leader`, for the entry just proposed: see `RaftShell.answerEarly`. */
+  /** Implements `metadata.acks=leader` for the entry that was just proposed. See `RaftShell.answerEarly`. */
   readonly answerEarly: (answer: () => void) => void
   readonly changeMembership: (ticket: number, change: MembershipChange) => ReturnType<Raft["changeMembership"]>
   readonly transferLeadership: (to: Member) => ReturnType<Raft["transferLeadership"]>
-  /** Commands that the log held when it was opened, committed or not. Once: they are not kept. */
+  /**
+   * Returns the commands that were in the log when it was opened, committed or not. Only the first call returns them.
+   */
   readonly takeFound: () => ReadonlyArray<Uint8Array>
   /** See `Raft`. */
   readonly entryAt: (index: number) => Entry | undefined
   readonly contradictedAt: (message: Message) => number | undefined
   readonly hasForgotten: () => boolean
-  /** A participant waits for a snapshot that is newer than the newest. */
+  /** Whether a member is waiting for a snapshot that is newer than the latest saved snapshot. */
   readonly snapshotWanted: () => boolean
 }
 

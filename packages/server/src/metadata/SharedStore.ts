@@ -1,6 +1,8 @@
 /**
- * The metadata store's way to the other nodes: writes go to whoever leads the log, reads that must see everything committed ask
- * its leader how far that is. The counterpart of `core/node/Forwarding` on a real node; it owns no part of the image.
+ * The cluster side of the metadata store. It forwards writes to the leader of the log, and gets the commit index from
+ * the leader for reads that must see every committed change.
+ *
+ * This is the I/O shell around `core/node/Forwarding`. It owns no part of the metadata image.
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
@@ -22,7 +24,7 @@ import type { SharedLog } from "./MetadataLog.ts"
 import { type Event, MetadataError, type State, timedOut, type Waiter } from "./MetadataState.ts"
 import { ReadBarrier } from "./ReadBarrier.ts"
 
-/** This node among its peers, and alarms by its clock. */
+/** This node's identity, clock and messaging, with a way to create alarms. */
 export interface StoreHost extends NodeHost {
   readonly alarm: (ring: () => void) => Alarm
 }
@@ -30,19 +32,19 @@ export interface StoreHost extends NodeHost {
 export interface SharedStore {
   readonly log: SharedLog
   readonly receive: (from: number, message: ForwardMessage) => void
-  /** On this node, which leads the log. For the controller. */
+  /** Proposes a command directly on this node, which must lead the log. The controller uses this. */
   readonly proposeHere: (command: Command, ended: Written) => void
   readonly propose: (command: Command, timeoutMs: number) => Effect.Effect<CommandResult, MetadataError>
-  /** The same without a fiber. */
+  /** Like `propose`, but with a callback instead of a fiber. */
   readonly write: (command: Command, timeoutMs: number, answer: Written) => void
-  /** A change of the log's members. `ended` follows only where it is proposed. */
+  /** Proposes a change of the log's membership. `ended` is called only if the outcome is `proposed`. */
   readonly changeMembership: (change: MembershipChange, ended: (committed: boolean) => void) => ChangeOutcome
   /**
-   * Completes when the image holds everything that was committed when this was called (ReadIndex); false when nobody could say
-   * so in time. Those who ask together share one question.
+   * Waits until the image includes everything that was committed before the call (ReadIndex). Returns false if that
+   * could not be confirmed in time. Concurrent callers share one request.
    */
   readonly current: (timeoutMs: number) => Effect.Effect<boolean>
-  /** Who leads the log has changed, or something was applied. One listener. */
+  /** Sets the single listener that is called when the log's leader changes or entries are applied. */
   readonly onNews: (listener: () => void) => void
   readonly reads: (reads: ReadonlyArray<ReadOutcome>) => void
   readonly leaderChanged: () => void
@@ -70,12 +72,12 @@ const codeOf = (error: MetadataError): ErrorCode => {
 const failureOf = (errorCode: ErrorCode, timeoutMs: number): MetadataError => {
   if (errorCode === ErrorCode.REQUEST_TIMED_OUT) return timedOut(timeoutMs)
   if (errorCode === ErrorCode.POLICY_VIOLATION) {
-    return new MetadataError({ reason: "too-large", message: "The change is larger than one entry may be: split it." })
+    return new MetadataError({ reason: "too-large", message: "The change is too large for one metadata log entry. Split it." })
   }
-  return new MetadataError({ reason: "busy", message: "Too many metadata changes are waiting: try again later." })
+  return new MetadataError({ reason: "busy", message: "Too many metadata changes are waiting. Try again later." })
 }
 
-/** Proposes on this node, without a fiber that waits. */
+/** Returns a function that proposes on this node and reports the result through a callback. */
 const proposerOf =
   (state: State, mailbox: Queue.Enqueue<Event>, policy: MetadataAcks): SharedStore["proposeHere"] =>
   (command, ended) => {
@@ -90,14 +92,17 @@ const proposerOf =
     Queue.offerUnsafe(mailbox, { _tag: "Propose", waiter })
   }
 
-/** A refusal ends at this node's image: who asks again has that, and decides otherwise. */
+/**
+ * Adds the admission check to `propose`. A rejection carries this node's image offset, so the caller catches up to that
+ * image before it decides again.
+ */
 const admitting =
   (state: State, log: SharedLog, propose: SharedStore["proposeHere"]): SharedStore["proposeHere"] =>
   (command, ended) => {
     const { image } = state
     const refusal = refusedAdmission(image, command)
     if (refusal === undefined) return propose(command, ended)
-    // A leader that has just started may not know yet of a node that is there.
+    // A new leader may not know about an existing node yet, so it cannot reject the command.
     if (log.isSettledBelow(image.offset)) ended(ErrorCode.NONE, refusal, image.offset)
     else ended(ErrorCode.NOT_CONTROLLER, null, -1)
   }
@@ -143,7 +148,7 @@ export const makeShared = (
       Effect.callback((resume) =>
         write(command, timeoutMs, (errorCode, result) => {
           if (errorCode !== ErrorCode.NONE) return resume(Effect.fail(failureOf(errorCode, timeoutMs)))
-          assert(result !== null, "an applied command has a result")
+          assert(result !== null, "an applied command must have a result")
           resume(Effect.succeed(result))
         })
       ),

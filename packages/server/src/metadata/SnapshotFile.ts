@@ -1,12 +1,12 @@
 /**
- * Snapshots of the metadata image on disk: `metadata/<end offset, 20 digits>.snapshot`.
+ * Stores snapshots of the metadata image as `metadata/<end offset, 20 digits>.snapshot`.
  *
- * Layout, little-endian: magic u32 "CMS2", length u32 and CRC-32 u32 of everything behind them, end offset u64, term u64,
- * length of the configuration u32, configuration (`core/raft/ConfigurationCodec`), payload (`core/metadata/Snapshot`). A
- * snapshot is written beside its name, synced, renamed, and its directory synced: a name without `.tmp` is a whole snapshot, or
- * bit rot, which the checksum tells.
+ * Layout, little-endian: magic u32 "CMS2", length u32 and CRC-32 u32 of all following bytes, end offset u64, term u64,
+ * length of the configuration u32, configuration (`core/raft/ConfigurationCodec`), payload (`core/metadata/Snapshot`).
  *
- * The one before the newest is kept, the rest is removed. It deliberately knows nothing of what is inside.
+ * A snapshot is written to a temporary file, synced and renamed, and then its directory is synced. A file without
+ * `.tmp` is therefore complete, and a checksum mismatch means bit rot. The two newest snapshots are kept and older ones
+ * are deleted. This module does not interpret the payload.
  */
 import { decodeConfiguration, encodeConfiguration } from "@chronik-effect/core/raft/ConfigurationCodec.ts"
 import type { Configuration, Snapshot } from "@chronik-effect/core/raft/Entry.ts"
@@ -14,23 +14,23 @@ import { Effect, Semaphore } from "effect"
 import { attemptDisk, type Disk, type DiskError, diskCallback, readWhole, writeWholeLater } from "../io/Disk.ts"
 
 const MAGIC = 0x32534d43
-/** Magic, length, checksum. */
+/** The size of the magic, length and checksum. */
 const OUTER_BYTES = 12
 const HEADER_BYTES = 32
 const KEPT = 2
 const SUFFIX = ".snapshot"
 
 export interface StoredSnapshot {
-  /** Every metadata entry below it is in the payload. */
+  /** The payload includes every metadata entry below this offset. */
   readonly endOffset: number
-  /** Of its last entry. */
+  /** The term of the last entry. */
   readonly term: number
-  /** Who took part in the log at its last entry. */
+  /** The log's membership at the last entry. */
   readonly configuration: Configuration
   readonly payload: Uint8Array
 }
 
-/** As Raft sees it: an end offset lies one behind the index of the last entry. */
+/** Converts a stored snapshot to Raft's form. The index of the last entry is the end offset minus one. */
 export const snapshotOf = ({ endOffset, term, configuration, payload }: StoredSnapshot): Snapshot => ({
   index: endOffset - 1,
   term,
@@ -39,19 +39,23 @@ export const snapshotOf = ({ endOffset, term, configuration, payload }: StoredSn
 })
 
 export interface SnapshotFiles {
-  /** The newest snapshot that is whole, and the newer ones that are not. Throws `DiskError`. */
+  /** Returns the newest intact snapshot, and any newer snapshots that are damaged. Throws `DiskError`. */
   readonly newest: () => {
     readonly snapshot: StoredSnapshot | undefined
     readonly damaged: ReadonlyArray<{ readonly path: string; readonly endOffset: number }>
   }
-  /** Durable when it completes. One at a time: a leader's may come while the own is written, and each removes unfinished ones. */
+  /**
+   * Saves a snapshot durably. Saves run one at a time, because a snapshot from the leader can arrive during a local
+   * save, and each save deletes unfinished files.
+   */
   readonly save: (snapshot: StoredSnapshot) => Effect.Effect<void, DiskError>
 }
 
 export const make = (disk: Disk["Service"], directory: string): SnapshotFiles => ({
   newest: () => {
     const damaged: Array<{ readonly path: string; readonly endOffset: number }> = []
-    // What a killed process had renamed and not synced stands in the page cache only, and would count as a snapshot from now on.
+    // A killed process may have renamed a snapshot without syncing the directory. Make the name durable before relying
+    // on it.
     if (disk.exists(directory)) {
       disk.syncDirectory(disk.join(directory, ".."))
       disk.syncDirectory(directory)
@@ -68,7 +72,8 @@ export const make = (disk: Disk["Service"], directory: string): SnapshotFiles =>
     const name = `${String(snapshot.endOffset).padStart(20, "0")}${SUFFIX}`
     if ((yield* attemptDisk(() => disk.list(directory))).length === 0) {
       yield* attemptDisk(() => disk.makeDirectory(directory))
-      // Once its WAL segments are recycled a snapshot is all that is left of the metadata: its folder needs a durable name.
+      // Make the folder's name durable too. Once the WAL segments are recycled, the snapshot is the only copy of the
+      // metadata.
       yield* diskCallback((done) => disk.syncDirectoryLater(disk.join(directory, ".."), done))
     }
     yield* writeWholeLater(disk, directory, name, encode(disk, snapshot))

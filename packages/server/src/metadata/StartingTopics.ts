@@ -1,32 +1,30 @@
 /**
- * Topics that this node has seen come into being and whose partitions nobody has yet seen serving.
+ * Tracks new topics whose partitions have not been seen serving yet.
  *
- * The first answer that names such a topic waits for its partitions, so that a client that acts on the answer at once finds
- * them. All later answers, and answers about older topics, wait for nothing: a leader may be dead by then, and what else the
- * client has sent on its connection would wait with them.
+ * The first response that includes such a topic waits for its partitions, so that a client can use them immediately.
+ * Later responses, and responses about older topics, never wait. A leader may be down by then, and waiting would also
+ * block the client's other requests on the same connection.
  */
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import { type Clock, Effect } from "effect"
 import type { MetadataStore } from "./MetadataStore.ts"
 
-/** So long after its creation a topic is no longer new. */
+/** How long a topic counts as new. */
 const STARTING_MS = 2_000
 
 export interface StartingTopics {
-  /**
-   * Waits until the topic's partitions serve, at most `timeoutMs`. False when time was up.
-   */
+  /** Waits at most `timeoutMs` for the topic's partitions to start serving. Returns false on timeout. */
   readonly awaitServing: (topicId: string, timeoutMs: number) => Effect.Effect<boolean>
 }
 
-/** `awaitServing`: of `Partitions`, on the floor above. */
+/** `awaitServing` comes from `Partitions`. It is a parameter because that service is in a higher layer. */
 export const make = (
   store: MetadataStore["Service"],
   awaitServing: (topicId: string) => Effect.Effect<void>,
   clock: Clock.Clock
 ): StartingTopics => {
   const nowMs = () => Number(clock.monotonicTimeNanosUnsafe()) / 1e6
-  /** Until when. */
+  /** The time until which each topic counts as new, by topic id. */
   const starting = new Map<string, number>()
   store.subscribe((delta: MetadataDelta) => {
     for (const topic of delta.topicsCreated) starting.set(topic.topicId, nowMs() + STARTING_MS)

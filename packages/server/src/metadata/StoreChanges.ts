@@ -1,4 +1,7 @@
-/** Certificate renewal by AlterConfigs: a change of a listener's stores is tried before it is committed, and followed after. */
+/**
+ * Certificate renewal through AlterConfigs. A change of a listener's key store or trust store is tested before it is
+ * committed, and takes effect afterward.
+ */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { parseListenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { isStoreKey } from "@chronik-effect/core/config/SettingRule.ts"
@@ -34,7 +37,7 @@ export const layerStoreChanges: Layer.Layer<never, never, MetadataStore | NodeCo
   })
 )
 
-/** Rejects a decided change that would give a port a store that it cannot use. */
+/** Rejects a validated config change if it would give a port an unusable key store or trust store. */
 export const withUsableStores = (
   decision: Decision<AlterConfigs>,
   broker: BrokerConfig,

@@ -1,8 +1,9 @@
 /**
- * Creating a topic, for everybody who does: CreateTopics, the Metadata request that names an unknown topic, and the
- * coordinators that need their internal topic. One command carries the topic with all of its assignments.
+ * Topic creation, shared by CreateTopics, auto-creation in Metadata, and the coordinators' internal topics. One command
+ * carries the topic with all of its assignments.
  *
- * Completes when the command is applied on this node. Whether the partitions serve is asked of `Partitions.awaitServing`.
+ * A creation completes when this node has applied the command. Use `Partitions.awaitServing` to wait until the
+ * partitions are serving.
  */
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import type { CreateTopic } from "@chronik-effect/core/metadata/Command.ts"
@@ -19,14 +20,14 @@ import type { MetadataError, MetadataStore } from "./MetadataStore.ts"
 
 export type NewTopic = Omit<TopicRequest, "topicId">
 
-/** Sixteen bytes of Effect's Random: seeded in a simulation. */
+/** A UUID from Effect's Random service, which simulations can seed. */
 const randomUuid: Effect.Effect<string> = Effect.gen(function* () {
   const bytes = new Uint8Array(16)
   for (let i = 0; i < 16; i++) bytes[i] = yield* Random.nextIntBetween(0, 255)
   return makeUuid(bytes)
 })
 
-/** Checks the request against the current image and chooses id and assignments; nothing is changed yet. */
+/** Validates the request against the current image, and chooses the topic id and assignments. Changes nothing. */
 export const decide = (store: MetadataStore["Service"], request: NewTopic): Effect.Effect<Decision<CreateTopic>> =>
   Effect.map(randomUuid, (topicId) => {
     const image = store.image()
@@ -37,9 +38,10 @@ export const decide = (store: MetadataStore["Service"], request: NewTopic): Effe
   })
 
 /**
- * Proposes a decided creation and waits for its apply.
+ * Proposes a validated creation and waits until it is applied.
  *
- * When time is up the image is read once more: present is success, absent REQUEST_TIMED_OUT.
+ * After a timeout the image is checked once more. The result is success if the topic exists, and REQUEST_TIMED_OUT
+ * otherwise.
  */
 export const commit = (
   store: MetadataStore["Service"],
@@ -62,12 +64,12 @@ const created = (image: MetadataImage, command: CreateTopic, result: CommandResu
   return topic === undefined
     ? Result.fail({
         errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-        message: "The topic was deleted while it was created."
+        message: "The topic was deleted while it was being created."
       })
     : Result.succeed(topic)
 }
 
-/** Decides and commits. */
+/** Validates and commits a creation. */
 export const createTopic = (
   store: MetadataStore["Service"],
   request: NewTopic,
@@ -79,7 +81,7 @@ export const createTopic = (
       : commit(store, decision.success, timeoutMs)
   )
 
-/** What a client is told when its change did not get into the log. */
+/** Maps a failed proposal to the error that the client receives. */
 export const refusalOf = (error: MetadataError): Refusal => {
   switch (error.reason) {
     case "timeout":

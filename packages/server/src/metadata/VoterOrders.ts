@@ -1,6 +1,6 @@
 /**
- * Changes of the metadata log's voters that clients ask for: the wish becomes part of the metadata, and whoever leads the log follows it
- * (`core/node/VoterPlan`). The answer waits until it has.
+ * Handles client requests to change the voters of the metadata log. The desired membership is stored in the metadata,
+ * and the leader of the log carries it out (`core/node/VoterPlan`). The response waits until the voters have changed.
  */
 import { type Standing, standingCommand } from "@chronik-effect/core/metadata/Standing.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -21,7 +21,7 @@ export const told = (errorCode: number, errorMessage: string | null): VoterAnswe
   errorMessage
 })
 
-/** As Kafka writes a participant. */
+/** Formats a member as Kafka does. */
 const keyOf = ({ node, directoryId }: Member): string => `ReplicaKey(id=${node}, directoryId=${directoryId})`
 
 export const voterIn = (
@@ -32,7 +32,7 @@ export const voterIn = (
   set: `the set of voters [${voters.map(keyOf).join(", ")}]`
 })
 
-/** Undefined: the request means this cluster, or any. */
+/** Returns the error for a request that names another cluster, or undefined if it names this cluster or none. */
 export const otherCluster = (asked: string | null, clusterId: string): VoterAnswer | undefined =>
   asked === null || asked === clusterId
     ? undefined
@@ -43,7 +43,7 @@ export const otherCluster = (asked: string | null, clusterId: string): VoterAnsw
 
 const ID_SHOWN_MAX = 100
 
-/** Between two looks: an order is rare, and no event says that a set of voters is committed. */
+/** The polling interval. These requests are rare, and no event signals that a voter change is committed. */
 const LOOK_MS = 20
 
 export const changeStanding = (
@@ -68,7 +68,7 @@ export const changeStanding = (
             Effect.succeed(
               told(
                 ErrorCode.REQUEST_TIMED_OUT,
-                `The voters are the same after ${timeoutMs} ms. They will change when node ${node} and a majority of the others are there.`
+                `The voters have not changed after ${timeoutMs} ms. They will change when node ${node} and a ` + "majority of the other voters are up."
               )
             )
         })

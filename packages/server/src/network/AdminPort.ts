@@ -1,8 +1,8 @@
 /**
- * The port for operators: bound at the start, answered from the first connection on.
+ * Binds the admin port at startup and describes its endpoint to the cluster.
  *
- * Here is only where it listens and what it is told to the cluster. Who answers (`admin/`) is loaded with the first connection, so
- * that a node into which nobody looks pays for an open socket and nothing else. While the node starts, it is asked what it lacks.
+ * The admin server (`admin/`) is loaded on the first connection, so an unused admin port costs only an open socket. The
+ * port is bound early so that operators can ask a starting node what it is waiting for.
  */
 import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Clock, Context, Effect, Layer, type Scope } from "effect"
@@ -14,15 +14,18 @@ import type { CertificateRefused, TlsServer } from "../io/TlsServer.ts"
 import type { AdminAddress } from "../observe/StartReport.ts"
 import { hasCertificate, makeCertificates } from "./Certificates.ts"
 
-/** The name of the listener in the metadata. It stands behind the one for clients, who take the first. */
+/**
+ * The listener's name in the metadata. It is listed after the client listeners, because clients use the first endpoint
+ * by default.
+ */
 export const ADMIN_LISTENER = "ADMIN"
 
 export class AdminPort extends Context.Service<
   AdminPort,
   {
-    /** Undefined: the node has none. */
+    /** Undefined if the admin port is disabled. */
     readonly bound: AdminAddress | undefined
-    /** What the cluster is told of it; nothing where there is none. */
+    /** The endpoints to register with the cluster. Empty if the admin port is disabled. */
     readonly endpoints: ReadonlyArray<EndpointImage>
     readonly startedAtMs: number
   }
@@ -36,7 +39,7 @@ export class AdminPort extends Context.Service<
         const { admin } = config
         if (admin === undefined || admin === "off")
           return AdminPort.of({ bound: undefined, endpoints: [], startedAtMs })
-        // Its key says who may ask, not a certificate.
+        // Clients authenticate with the admin token, not with a certificate.
         const tls = hasCertificate(config) ? (yield* makeCertificates(config, "none")).server : undefined
         const { address: boundAddress, ...bound } = yield* bindPort(admin, load, tls)
         admin.generated?.onBound(boundAddress, bound.port)
@@ -51,7 +54,10 @@ export class AdminPort extends Context.Service<
 
 export const isLoopback = (host: string): boolean => /^(127(\.\d{1,3}){3}|localhost|::1)$/.test(host)
 
-/** A port that nobody asked for by its number is no reason not to start: another broker of this machine may have it. */
+/**
+ * Binds the port. If a port that was not set explicitly is in use, perhaps by another broker on this host, it binds a
+ * free port instead of failing.
+ */
 const bindPort = Effect.fnUntraced(function* (
   { host, port, exactly }: AdminSetting,
   load: LoadExchanges,

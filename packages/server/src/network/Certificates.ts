@@ -1,4 +1,7 @@
-/** The TLS of one port: the certificate that it presents, and what it asks of clients. Each listener has its own. */
+/**
+ * The TLS setup of one port: the certificate that it presents, and what it requires from clients. Each listener has its
+ * own setup.
+ */
 import { listElements } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { clientAuthOf, type Listener, listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
@@ -19,9 +22,9 @@ import {
 
 export interface Certificates {
   readonly server: TlsServer
-  /** What this node shows where it is the client of another one, whose certificate must be of the same authorities. */
+  /** Returns the TLS settings for connecting to another node, whose certificate must come from the same CAs. */
   readonly asClient: () => ClientTls
-  /** The principal of a client with this subject; undefined if no mapping rule matches. */
+  /** Returns the principal for a client certificate's subject, or undefined if no mapping rule matches. */
   readonly principalOf: (subject: string | undefined) => Principal | undefined
 }
 
@@ -32,7 +35,7 @@ const hasKeyStore = ({ broker }: NodeConfigShape, listener = ""): boolean =>
 
 export const hasCertificate = (config: NodeConfigShape): boolean => hasKeyStore(config, firstWithTls(config))
 
-/** Kafka's controller listener and its inter-broker listener, as far as they use TLS. */
+/** Returns Kafka's controller listener and inter-broker listener, if they use TLS. */
 const tlsListenersOfPeers = ({ broker, listeners }: NodeConfigShape): ReadonlyArray<string> => {
   const [controller] = listElements(broker.text("controller.listener.names")?.toUpperCase() ?? "")
   const interBroker = broker.text("inter.broker.listener.name") ?? broker.text("security.inter.broker.protocol")
@@ -42,7 +45,10 @@ const tlsListenersOfPeers = ({ broker, listeners }: NodeConfigShape): ReadonlyAr
   return [...(hasTls ? [controller] : []), ...(served === undefined ? [] : [served.name])]
 }
 
-/** The listener whose stores nodes prefer to use with each other: Kafka's controller listener, else its inter-broker listener. */
+/**
+ * Returns the listener whose key and trust stores are preferred between nodes: Kafka's controller listener, or else its
+ * inter-broker listener.
+ */
 const listenerOfPeers = (config: NodeConfigShape): string | undefined => {
   const { broker } = config
   const named = ["controller.listener.names", "inter.broker.listener.name", "security.inter.broker.protocol"]
@@ -56,7 +62,10 @@ const listenerOfPeers = (config: NodeConfigShape): string | undefined => {
   return candidates.find(hasOwnStore) ?? (hasKeyStore(config) ? (tuned ?? served) : firstWithTls(config))
 }
 
-/** For ports that are not listeners. `required` is the peer port; the others use the stores of the first listener with TLS. */
+/**
+ * Creates the TLS setup of a port that is not a Kafka listener. `required` selects the peer port. Other ports use the
+ * stores of the first listener with TLS.
+ */
 export const makeCertificates = (
   config: NodeConfigShape,
   clients: ClientCertificates = "none"
@@ -89,7 +98,9 @@ export const makeListenerCertificates = (
 ): Effect.Effect<Certificates, CertificateRefused> =>
   certificatesOf(config, listener.name, clientAuthOf(config.broker, listener))
 
-/** Host names are checked if one of `checkedAs` asks for it. */
+/**
+ * Creates the TLS setup from a listener's stores. Host names are verified if any listener in `checkedAs` requires it.
+ */
 const certificatesOf = Effect.fnUntraced(function* (
   config: NodeConfigShape,
   listener: string,
@@ -123,7 +134,7 @@ const certificatesOf = Effect.fnUntraced(function* (
     })
     return Result.isFailure(tried) ? refusalOf(tried.failure).message : undefined
   })
-  // By default the authority and the cluster secret identify a node, because certificates rarely name the addresses of peers.
+  // By default the CA and the cluster secret identify a node, because certificates rarely list the peers' addresses.
   const anyName = !checkedAs.some((name) =>
     listenerView(config.broker, name).text("ssl.endpoint.identification.algorithm")
   )
@@ -139,6 +150,7 @@ const principalOf =
   (subject: string | undefined): Principal | undefined => {
     if (subject === undefined) return anonymous
     const name = mapping(subject)
-    // An empty subject is an empty name, as in Kafka; a rule that leaves nothing of a subject is a mistake.
+    // As in Kafka, an empty subject gives an empty name. A rule that maps a non-empty subject to an empty name is a
+    // configuration error.
     return name === undefined || (name === "" && subject !== "") ? undefined : userPrincipal(name)
   }

@@ -1,6 +1,6 @@
 /**
- * What one request's sender may do. `may` is for what was asked for: a refusal goes into the audit log. `sees` is for what is
- * left out of an answer in silence.
+ * The authorization checks for one request. Use `may` for resources that the client requested: a denial goes into the
+ * audit log. Use `sees` for resources that are silently filtered out of a response.
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -9,7 +9,7 @@ import type { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import type { Refusal } from "../../access/Audit.ts"
 import type { RequestContext } from "../Handler.ts"
 
-/** Refusals of one request that are kept for the audit log. */
+/** The maximum number of denials per request that are kept for the audit log. */
 const REFUSED_MAX = 10
 
 export class Access {
@@ -56,12 +56,12 @@ export class Access {
     return this.sees(operation, ResourceType.CLUSTER, CLUSTER_NAME)
   }
 
-  /** Some resource of the type, whatever its name. */
+  /** Whether the operation is allowed on at least one resource of the type. */
   seesSome(operation: Operation, resourceType: ResourceType): boolean {
     return this.#authorizer.authorizeSome(this.context, operation, resourceType)
   }
 
-  /** The bit field of the answers that show authorized operations. */
+  /** Returns the authorized operations as the bit field that responses use. */
   operations(resourceType: ResourceType, name: string): number {
     return operationBits(this.#authorizer.operations(this.context, resourceType, name))
   }

@@ -1,4 +1,4 @@
-/** What the requests that change something are about, in words for the audit log: names, never values. */
+/** Describes requests that change something, for the audit log. Descriptions contain names but never values. */
 import { shown } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
@@ -28,7 +28,7 @@ import { nameOf, Operation, Permission, ResourceType } from "@chronik-effect/cor
 
 interface Change {
   readonly key: number
-  /** Undefined: this request gets no line. */
+  /** Returns the names of the affected resources, or undefined if this request is not logged. */
   readonly about: (request: never) => ReadonlyArray<string> | undefined
 }
 
@@ -40,7 +40,7 @@ const change = <Req>(api: Api<Req, unknown>, about: (request: Req) => ReadonlyAr
 const names = (list: ReadonlyArray<{ readonly name: string | null }>): ReadonlyArray<string> =>
   list.map(({ name }) => name ?? "")
 
-/** Kafka's types of resources that have configs. */
+/** Kafka's config resource types. */
 const CONFIGURED: Readonly<Record<string, number>> = { topic: 2, broker: 4, logger: 8, "client-metrics": 16, group: 32 }
 
 const configs = (
@@ -62,7 +62,7 @@ const CHANGES: ReadonlyArray<Change> = [
     ...topicNames
   ]),
   change(DeleteRecordsApi, ({ topics }) => names(topics)),
-  // A commit from outside of the group is how tools reset offsets.
+  // Tools reset offsets by committing from outside the group.
   change(OffsetCommitApi, ({ groupId, generationIdOrMemberEpoch, topics }) =>
     generationIdOrMemberEpoch < 0 ? [`group ${groupId}`, ...names(topics)] : undefined
   ),
@@ -81,13 +81,13 @@ const CHANGES: ReadonlyArray<Change> = [
   change(DeleteAclsApi, ({ filters }) =>
     filters.map(
       (filter) =>
-        `of ${filter.principalFilter ?? "anybody"} on ${nameOf(ResourceType, filter.resourceTypeFilter)} ${filter.resourceNameFilter ?? "of any name"}`
+        `of ${filter.principalFilter ?? "any principal"} on ${nameOf(ResourceType, filter.resourceTypeFilter)} ` + `${filter.resourceNameFilter ?? "with any name"}`
     )
   ),
   change(AlterConfigsApi, ({ resources }) => configs(resources)),
   change(IncrementalAlterConfigsApi, ({ resources }) => configs(resources)),
   change(CreatePartitionsApi, ({ topics }) => names(topics)),
-  change(CreateDelegationTokenApi, ({ ownerPrincipalName }) => [ownerPrincipalName ?? "for himself"]),
+  change(CreateDelegationTokenApi, ({ ownerPrincipalName }) => [ownerPrincipalName ?? "for the requester"]),
   change(RenewDelegationTokenApi, () => []),
   change(ExpireDelegationTokenApi, () => []),
   change(DeleteGroupsApi, ({ groupsNames }) => groupsNames),
@@ -109,13 +109,16 @@ const CHANGES: ReadonlyArray<Change> = [
 
 const BY_KEY: ReadonlyMap<number, Change> = new Map(CHANGES.map((one) => [one.key, one]))
 
-/** Consumers that assign partitions themselves commit in the same way as a reset, several times a second. */
+/**
+ * Whether the API's audit lines are rate-limited. Consumers with manual assignment commit several times per second, and
+ * their commits look like resets.
+ */
 export const isFrequentChange = (apiKey: number): boolean => apiKey === OffsetCommitApi.key
 
-/** How much of a long request a line names. */
+/** The maximum number of resources that one line lists. */
 const NAMED_MAX = 20
 
-/** Undefined where a request of the API changes nothing that administrators care for. */
+/** Returns the function that describes a request, or undefined if the API changes nothing that is audited. */
 export const describeChange = (apiKey: number): ((request: never) => string | undefined) | undefined => {
   const found = BY_KEY.get(apiKey)
   if (found === undefined) return undefined

@@ -1,4 +1,4 @@
-/** Guards of what concerns the cluster as a whole: all or nothing. */
+/** Authorization guards for cluster-wide APIs. Each request is allowed or denied as a whole. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeAclsApi } from "@chronik-effect/core/protocol/messages/29_DescribeAcls.ts"
 import { CreateAclsApi } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
@@ -116,7 +116,7 @@ const updateFeatures = guard(UpdateFeaturesApi, (_request, access) =>
   access.mayCluster(Operation.ALTER) ? undefined : { answer: REFUSED }
 )
 
-/** Everybody is told where the brokers are. */
+/** Any client may list the brokers. */
 const describeCluster = guard(DescribeClusterApi, (request, access) =>
   request.includeClusterAuthorizedOperations
     ? {

@@ -1,4 +1,4 @@
-/** Guards of configuration and quotas. */
+/** Authorization guards for the config and quota APIs. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
@@ -19,10 +19,13 @@ interface Resource {
 
 const TOPIC = 2
 const GROUP = 32
-/** Brokers, their loggers, subscriptions of client metrics. */
+/** The resource types that are authorized on the cluster: brokers, broker loggers and client metrics subscriptions. */
 const OF_CLUSTER: ReadonlySet<number> = new Set([4, 8, 16])
 
-/** Undefined: allowed, or of a type that there is not, which the handler refuses. */
+/**
+ * Returns the error for a denied resource. Returns undefined if it is allowed, or has an unknown type, which the
+ * handler rejects.
+ */
 const refusal = (operation: Operation, { resourceType, resourceName }: Resource, access: Access) => {
   if (resourceType === TOPIC) {
     return access.mayTopic(operation, resourceName) ? undefined : failure(TOPIC_AUTHORIZATION_FAILED)
@@ -35,7 +38,7 @@ const refusal = (operation: Operation, { resourceType, resourceName }: Resource,
     : failure(CLUSTER_AUTHORIZATION_FAILED)
 }
 
-/** The resources that go on, and the answers for the others. */
+/** Splits the resources into the allowed resources and the error results for the rest. */
 const divided = <R extends Resource>(operation: Operation, resources: ReadonlyArray<R>, access: Access) => {
   const refusals = new Map(resources.map((resource) => [resource, refusal(operation, resource, access)]))
   const [kept, refused] = partition(resources, (resource) => refusals.get(resource) === undefined)

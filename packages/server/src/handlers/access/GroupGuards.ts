@@ -1,4 +1,4 @@
-/** Guards of the APIs that name groups. */
+/** Authorization guards for the group APIs. */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
@@ -32,7 +32,7 @@ interface NamedTopic {
   readonly topicId: string
 }
 
-/** By name or id; undefined for an id that is not known, which the handler answers for. */
+/** Returns the topic's name. Returns undefined for an unknown id, which the handler rejects. */
 export const topicNameOf = ({ name, topicId }: NamedTopic, access: Access): string | undefined =>
   topicId === ZERO_UUID ? name : access.image.topicById(topicId)?.name
 
@@ -41,7 +41,7 @@ export const mayUseTopic = (operation: Operation, topic: NamedTopic, access: Acc
   return name === undefined || access.mayTopic(operation, name)
 }
 
-/** The partitions of a commit's topics, each with the same error. */
+/** Returns the same error for every partition of an offset commit. */
 export const commitErrors = (
   topics: ReadonlyArray<NamedTopic & { readonly partitions: ReadonlyArray<{ readonly partitionIndex: number }> }>,
   errorCode: ErrorCode
@@ -71,7 +71,7 @@ const offsetCommit = guard(OffsetCommitApi, (request, access) => {
 type AskedGroup = OffsetFetchRequest["groups"][number]
 type GroupAnswer = Partially<OffsetFetchResponse["groups"][number]>
 
-/** What the coordinator is asked for of a group, and how its answer is completed. */
+/** The part of a group's request that goes to the coordinator, and the function that completes its response. */
 interface GroupFetch {
   readonly ask: AskedGroup | undefined
   readonly finish: (answer: GroupAnswer) => GroupAnswer
@@ -102,7 +102,7 @@ const groupFetch = (group: AskedGroup, access: Access): GroupFetch => {
   }
 }
 
-/** Who asks for all offsets of a group gets those of topics that he may describe. */
+/** Removes the topics that the client may not describe from the response to a request for all offsets. */
 const withoutHidden = (answer: GroupAnswer, access: Access): GroupAnswer => ({
   ...answer,
   topics: (answer.topics ?? []).filter(({ name = "", topicId = ZERO_UUID }) => {
@@ -127,7 +127,7 @@ const offsetFetch = guard(OffsetFetchApi, (request, access) => {
   }
 })
 
-/** Before version 8 a request has one group, whose fields are its own. */
+/** Guards a request before v8, which has a single group in its top-level fields. */
 const offsetFetchOfOne = (request: OffsetFetchRequest, access: Access) => {
   const { groupId, topics } = request
   const asked = topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null
@@ -141,7 +141,7 @@ const offsetFetchOfOne = (request: OffsetFetchRequest, access: Access) => {
       })
     }
   }
-  // Version 1 has no error of the group: each partition says it.
+  // v1 has no group-level error code, so each partition carries the error.
   const each = (topics ?? []).map(({ name, partitionIndexes }) => ({
     name,
     partitions: partitionIndexes.map((partitionIndex) => ({
@@ -187,7 +187,7 @@ const consumerGroupHeartbeat = guard(ConsumerGroupHeartbeatApi, ({ groupId, subs
 
 // --- administration
 
-/** Kafka names those first that it refuses. */
+/** As in Kafka, the denied groups come first in the response. */
 const describeGroups = guard(DescribeGroupsApi, (request, access) => {
   const [groups, refused] = partition(request.groups, (groupId) => access.mayGroup(Operation.DESCRIBE, groupId))
   const answers = refused.map((groupId) => ({ groupId, errorCode: GROUP_AUTHORIZATION_FAILED }))
@@ -234,7 +234,7 @@ const consumerGroupDescribe = guard(ConsumerGroupDescribeApi, (request, access) 
   }
 })
 
-/** Whether a member has partitions of a topic that the client may not know of. */
+/** Whether any member is assigned a topic that the client may not describe. */
 const namesHidden = (
   { members = [] }: Partially<ConsumerGroupDescribeResponse["groups"][number]>,
   access: Access

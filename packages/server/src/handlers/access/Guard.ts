@@ -1,19 +1,20 @@
 /**
- * A guard stands before the handler of one API: it takes out of a request what its sender may not do, answers for that with
- * Kafka's codes, and takes out of the answer what he may not see. Pure, and the handler knows nothing of it.
+ * The type of authorization guards. A guard runs before the handler of one API. It removes the parts of a request that
+ * the client is not authorized for, adds Kafka's error codes for them, and filters out of the response anything that
+ * the client may not see. Guards are pure, and handlers are unaware of them.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
 import type { Access } from "./Access.ts"
 
-/** Undefined: the whole request goes on, and its answer as it is. */
+/** A guard's decision. Undefined lets both the request and its response pass unchanged. */
 export type Verdict<Req, Res> =
   | undefined
-  /** Nothing is left to do. */
+  /** The complete response. The handler is not called. */
   | { readonly answer: Partially<Res> }
   | {
-      /** What goes on to the handler. */
+      /** The request to pass to the handler. */
       readonly request: Req
       readonly finish: (answer: Partially<Res>) => Partially<Res>
     }
@@ -46,5 +47,5 @@ const SENTENCES = {
   [ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED]: "Transactional Id authorization failed."
 } as const
 
-/** Code and sentence, as most answers have them side by side. */
+/** Returns an error code with Kafka's message for it. Most responses have both fields. */
 export const failure = (errorCode: keyof typeof SENTENCES) => ({ errorCode, errorMessage: SENTENCES[errorCode] })

@@ -1,7 +1,7 @@
 /**
- * Which guard stands before which handler. Where the node has no authorizer the handlers are as they were.
+ * Attaches the authorization guards and the audit log to the handlers. Without an authorizer, no guards are attached.
  *
- * An API that is neither guarded nor open on purpose is not served by a node with an authorizer: it does not start.
+ * Every API must either have a guard or be listed as deliberately unguarded. Otherwise the node does not start.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -29,20 +29,20 @@ export const GUARDS: ReadonlyMap<number, Guard> = new Map(
   ])
 )
 
-/** APIs without a guard, each with its reason. */
+/** The APIs without a guard, each with the reason. */
 export const UNGUARDED: ReadonlyMap<number, string> = new Map([
-  [0, "Produce works on bytes: it asks for each topic itself"],
-  [1, "Fetch works on bytes: it asks for each topic itself"],
-  [17, "SaslHandshake: nobody is known yet"],
-  [18, "ApiVersions: everybody may ask what is served"],
-  [36, "SaslAuthenticate: nobody is known yet"],
-  [38, "CreateDelegationToken: its rules are about the owner, not about a resource alone"],
-  [39, "RenewDelegationToken: who owns a token or is named in it may renew it"],
-  [40, "ExpireDelegationToken: who owns a token or is named in it may end it"],
-  [41, "DescribeDelegationToken: everybody sees his own tokens"]
+  [0, "Produce works on raw bytes and authorizes each topic itself"],
+  [1, "Fetch works on raw bytes and authorizes each topic itself"],
+  [17, "SaslHandshake: the client is not authenticated yet"],
+  [18, "ApiVersions: any client may list the supported APIs"],
+  [36, "SaslAuthenticate: the client is not authenticated yet"],
+  [38, "CreateDelegationToken: the rules depend on the token's owner, not only on a resource"],
+  [39, "RenewDelegationToken: a token's owner and renewers may renew it"],
+  [40, "ExpireDelegationToken: a token's owner and renewers may expire it"],
+  [41, "DescribeDelegationToken: every user may see their own tokens"]
 ])
 
-/** The handler behind its guard, and what it changes in the audit log. */
+/** Wraps a handler in its guard, and logs its changes in the audit log. */
 export const guarded = (handler: AnyHandler): Effect.Effect<AnyHandler, never, MetadataStore> =>
   Effect.gen(function* () {
     const { authorizer, audit } = yield* AccessControl
@@ -79,7 +79,7 @@ const inAudit = (handler: AnyHandler, audit: Audit): AnyHandler => {
   return {
     ...handler,
     handle: (request, context) => {
-      // Before the request's bytes are gone.
+      // Describe the request now, before its bytes are released.
       const what = describe(request)
       if (what === undefined) return handle(request, context)
       const success = (request as { readonly validateOnly?: boolean }).validateOnly === true ? "validated only" : "done"
@@ -96,6 +96,6 @@ const inAudit = (handler: AnyHandler, audit: Audit): AnyHandler => {
 
 const guardOf = (api: Api): Guard | undefined => {
   const guard = GUARDS.get(api.key)
-  assert(guard !== undefined || UNGUARDED.has(api.key), `${api.name} has no guard: anybody could use it`)
+  assert(guard !== undefined || UNGUARDED.has(api.key), `${api.name} has no authorization guard, so any client could use it`)
   return guard
 }

@@ -1,6 +1,5 @@
 /**
- * What Produce and Fetch ask the authorizer: once a topic and request, not for each partition or record. Undefined where the node
- * has none.
+ * Authorization for Produce and Fetch. Each topic is checked once per request, not once per partition or record.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -21,10 +20,10 @@ interface NamedTopic {
   readonly topicId: string
 }
 
-/** Why nothing may be done with a topic, or NONE. */
+/** Returns the authorization error for a topic, or NONE. */
 export type Refusal = (topic: NamedTopic) => ErrorCode
 
-/** Whom to ask, and whom to tell of a refusal. */
+/** The authorizer, and the audit log that records denials. */
 export interface RecordAccess {
   readonly authorizer: Authorizer
   readonly audit: Audit | undefined
@@ -44,7 +43,10 @@ const mayDo = (
   return allowed
 }
 
-/** A topic of an unknown id is refused by whoever looks for it. */
+/**
+ * Returns a check that caches its last result. It lets an unknown topic id pass, because the partition lookup rejects
+ * it.
+ */
 const mayUse = (access: RecordAccess, asker: Connection, apiKey: number, operation: Operation) => {
   let last: NamedTopic | undefined
   let allowed = false
@@ -57,7 +59,7 @@ const mayUse = (access: RecordAccess, asker: Connection, apiKey: number, operati
   }
 }
 
-/** Undefined: all of it may be written. */
+/** Returns the check for a produce request, or undefined if the client may write all of it. */
 export const writeRefusal = (
   access: RecordAccess,
   asker: Connection,
@@ -77,7 +79,10 @@ export const writeRefusal = (
     : (topic) => (mayWrite(topic) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 }
 
-/** Made for each look: what is parked longer than its reader's right is not answered with records. */
+/**
+ * Returns the check for a fetch. It is created for each read, so a delayed fetch gets no records if its permission was
+ * revoked meanwhile.
+ */
 export const readRefusal = (access: RecordAccess, asker: Connection, isReplica: boolean): Refusal => {
   const isNode =
     isReplica && mayDo(access, asker, FetchApi.key, Operation.CLUSTER_ACTION, ResourceType.CLUSTER, CLUSTER_NAME)
@@ -85,7 +90,7 @@ export const readRefusal = (access: RecordAccess, asker: Connection, isReplica: 
   return (topic) => (isNode || (!isReplica && mayRead(topic)) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 }
 
-/** Undefined: everybody may read and write everything. */
+/** Undefined without an authorizer. */
 export const makeRecordAccess: Effect.Effect<RecordAccess | undefined, never, MetadataStore> = Effect.gen(function* () {
   const { authorizer, audit } = yield* AccessControl
   const { image } = yield* MetadataStore

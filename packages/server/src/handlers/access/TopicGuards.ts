@@ -1,4 +1,4 @@
-/** Guards of the APIs that name topics. */
+/** Authorization guards for the topic APIs. */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -38,21 +38,24 @@ const listOffsets = guard(ListOffsetsApi, (request, access) => {
   }
 })
 
-/** The topic of an entry; undefined for an id that is not known, which the handler answers for. */
+/** Returns the topic's name. Returns undefined for an unknown id, which the handler rejects. */
 const nameOf = (
   { name, topicId }: { readonly name: string | null; readonly topicId: string },
   access: Access
 ): string | undefined => name ?? access.image.topicById(topicId)?.name
 
-/** In Metadata from version 12 on, an id decides, whatever the name beside it: Java sends an empty one. Guard and handler must agree. */
+/**
+ * Whether a Metadata entry is looked up by id. From v12 on, an id takes precedence over the name, because the Java
+ * client sends an empty name with it. The guard and the handler must agree on this.
+ */
 export const isById = (topicId: string, version: number): boolean => version >= 12 && topicId !== ZERO_UUID
 
 const asksForAll = ({ topics }: MetadataRequest, version: number): boolean =>
   topics === null || (version === 0 && topics.length === 0)
 
 /**
- * Whoever may not describe a topic is not told whether it exists. Whoever may not create one is not told that it could be: the
- * answer for a topic that is not there is the same refusal, and it is not made.
+ * A client that may not describe a topic does not learn whether it exists. If a missing topic would be auto-created and
+ * the client may not create it, the client gets the same authorization error and the topic is not created.
  */
 const metadata = guard(MetadataApi, (request, access) => {
   const version = access.context.apiVersion
@@ -77,7 +80,7 @@ const metadata = guard(MetadataApi, (request, access) => {
     topicId: name === null ? topicId : ZERO_UUID,
     isInternal: name !== null && access.sees(Operation.DESCRIBE, ResourceType.TOPIC, name) && isInternalTopic(name)
   }))
-  // An empty list would ask for all topics.
+  // In v0 the handler treats an empty list as all topics, so its result must be discarded.
   const nothingLeft = version === 0 && topics?.length === 0
   return {
     request: { ...request, topics: all ? request.topics : topics },
@@ -102,7 +105,7 @@ const metadata = guard(MetadataApi, (request, access) => {
   }
 })
 
-/** Nothing for those who may not describe the cluster. */
+/** Returns the authorized cluster operations, or none if the client may not describe the cluster. */
 export const clusterBits = (access: Access): number =>
   access.mayCluster(Operation.DESCRIBE) ? access.operations(ResourceType.CLUSTER, CLUSTER_NAME) : 0
 
@@ -110,7 +113,7 @@ const createTopics = guard(CreateTopicsApi, (request, access) => {
   const all = access.seesCluster(Operation.CREATE)
   const times = new Map<string, number>()
   for (const { name } of request.topics) times.set(name, (times.get(name) ?? 0) + 1)
-  // A name that comes twice is wrong for everybody.
+  // A duplicate name goes to the handler, which rejects it for every client.
   const [topics, refused] = partition(
     request.topics,
     ({ name }) => all || times.get(name) !== 1 || access.mayTopic(Operation.CREATE, name)
@@ -140,7 +143,7 @@ const createTopics = guard(CreateTopicsApi, (request, access) => {
   }
 })
 
-/** Who may not describe a topic is told neither whether a name is there nor the name behind an id. */
+/** A client that may not describe a topic learns neither whether a name exists nor which name an id has. */
 const deleteTopics = guard(DeleteTopicsApi, (request, access) => {
   if (access.seesCluster(Operation.DELETE)) return undefined
   const mayDelete = (topic: { readonly name: string | null; readonly topicId: string }): boolean => {
@@ -230,7 +233,7 @@ const describeTopicPartitions = guard(DescribeTopicPartitionsApi, (request, acce
   )
   const answers =
     request.topics.length === 0 ? [] : refused.map(({ name }) => ({ name, errorCode: TOPIC_AUTHORIZATION_FAILED }))
-  // An empty list would ask for all topics.
+  // The handler would treat an empty list as all topics.
   if (topics.length === 0) return { answer: { topics: answers } }
   return {
     request: { ...asked, topics },
@@ -247,7 +250,10 @@ const describeTopicPartitions = guard(DescribeTopicPartitionsApi, (request, acce
   }
 })
 
-/** The request for all topics as one that names them. Its cursor may be at one that is gone, or may not be seen. */
+/**
+ * Rewrites a request for all topics as a request that lists them. Drops the cursor if its topic was deleted or is
+ * hidden from the client.
+ */
 const allFrom = (request: DescribeTopicPartitionsRequest, access: Access): DescribeTopicPartitionsRequest => {
   const from = request.cursor
   const topics = Array.from(access.image.topics(), ({ name }) => ({ name })).filter(

@@ -1,4 +1,4 @@
-/** Guards of producers' ids and transactions, and of the search for coordinators. */
+/** Authorization guards for the producer id and transaction APIs, and for FindCoordinator. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
@@ -70,7 +70,7 @@ const initProducerId = guard(InitProducerIdApi, ({ transactionalId }, access) =>
       ? undefined
       : refused(TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
   }
-  // Whoever may write somewhere may do it idempotently.
+  // A client that may write to any topic may also write idempotently.
   return access.seesCluster(Operation.IDEMPOTENT_WRITE) ||
     access.seesSome(Operation.WRITE, ResourceType.TOPIC) ||
     access.mayCluster(Operation.IDEMPOTENT_WRITE)
@@ -82,7 +82,7 @@ const NODES_FROM = 4
 
 const addPartitionsToTxn = guard(AddPartitionsToTxnApi, (request, access) => {
   if (access.context.apiVersion >= NODES_FROM) {
-    // Versions for brokers, which do not ask each other this way here.
+    // These versions are for brokers. Nodes of this cluster do not use them with each other.
     return access.mayCluster(Operation.CLUSTER_ACTION)
       ? undefined
       : { answer: { errorCode: CLUSTER_AUTHORIZATION_FAILED } }
@@ -97,7 +97,7 @@ const addPartitionsToTxn = guard(AddPartitionsToTxnApi, (request, access) => {
     request.v3AndBelowTopics.filter(({ name }) => !access.mayTopic(Operation.WRITE, name)).map(({ name }) => name)
   )
   if (refused.size === 0) return undefined
-  // All or nothing.
+  // If any topic is denied, no partition is added.
   const errorOf = (name: string): ErrorCode => {
     if (refused.has(name)) return TOPIC_AUTHORIZATION_FAILED
     return access.image.topic(name) === undefined
