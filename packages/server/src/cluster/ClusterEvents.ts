@@ -19,7 +19,7 @@ interface Move {
   readonly to: number
 }
 
-const nodeName = (id: number): string => (id < 0 ? "nobody" : `node ${id}`)
+const nodeName = (id: number): string => (id < 0 ? "none" : `node ${id}`)
 
 const movesIn = ({ partitionsChanged }: MetadataDelta, before: MetadataImage): ReadonlyArray<Move> => {
   const moves: Array<Move> = []

@@ -1,11 +1,12 @@
 /**
- * One client's connection: bytes in, requests out in their order; answers in any order, bytes out in the requests' order.
+ * One client connection. It turns incoming bytes into requests in wire order, accepts responses in any order, and sends
+ * them in request order.
  *
- * No fiber and no timer of its own: everything is driven by the socket's callbacks and by the end of the turn. What
- * `handle` throws, and whatever is malformed, ends this connection and no other.
+ * A connection has no fiber or timer of its own. Socket callbacks and the end of each event-loop tick drive it.
+ * Malformed input, or an exception from `handle`, closes only this connection.
  *
- * **Waiting** Nothing is read while too many requests are unanswered, too many bytes of answers are not taken by the peer,
- * or the node holds too much.
+ * **Backpressure:** reading pauses while too many requests are in flight, the client has too many unread response
+ * bytes, or the node is over its limit on receive memory.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { anonymous, type Principal } from "@chronik-effect/core/security/Principal.ts"
@@ -25,11 +26,11 @@ const NO_LEASES: ReadonlyArray<Lease> = []
 
 export interface ConnectionHandler {
   readonly handle: (request: Request) => void
-  /** It is known who is behind a connection that came as a stranger. */
+  /** Called when a connection has authenticated. */
   readonly admitted: (connection: Connection) => void
-  /** All is answered and sent; what remains is the peer's part of the end. */
+  /** Called when all responses are sent and only the client's half of the close remains. */
   readonly finished: (connection: HandlerConnection) => void
-  /** Called once for each connection, when nothing of it is left. */
+  /** Called once per connection, after its socket has closed. */
   readonly closed: (connection: HandlerConnection) => void
 }
 
@@ -41,12 +42,12 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
   readonly host: string
   readonly listener: string
   isOpen = true
-  /** Who takes its requests: the handlers, or first whoever finds out who is behind it. */
+  /** Receives the connection's requests: the request handler, or the authenticator in front of it. */
   receive: (request: Request) => void
   frameBytesMax: number
   bareTokens = false
   onGone: (() => void) | undefined = undefined
-  /** The TLS handshake is over. */
+  /** Called when the TLS handshake is complete. */
   onSecured: FeedEvents["onSecured"] & {} = () => {}
   private readonly socket: NetSocket
   private readonly traffic: Traffic
@@ -54,22 +55,24 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
   private readonly input: Input
   private readonly output: Output
   private readonly header = new RequestHeader()
-  /** Requests whose answer has not left yet, in order. */
+  /** The requests whose responses have not been sent yet, in order. */
   private first: IncomingRequest | undefined = undefined
   private last: IncomingRequest | undefined = undefined
   private inFlight = 0
   private paused = false
-  /** Its client has to pause: what it sends is not even read. */
+  /** Whether the client is throttled. The socket is not read meanwhile. */
   private muted = false
-  /** A request that was handled must take effect before the next one is. */
+  /** Whether a request must take effect before the next request is handled. */
   private held = false
-  /** No further request is read; when all is answered and sent the connection ends. */
+  /**
+   * Whether the connection is closing gracefully: it reads no more requests, and closes once all responses are sent.
+   */
   private ending = false
   private finished = false
   private inTurn = false
   private active = true
   private idleSweeps = 0
-  /** The request whose answer its client does not take. */
+  /** The flight recorder's entry for the request whose response the client is not reading. */
   private untaken: Recorded | undefined = undefined
 
   constructor(id: number, socket: NetSocket, listener: string, traffic: Traffic, handler: ConnectionHandler) {
@@ -91,10 +94,10 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
 
   // ---- requests in ---------------------------------------------------------------------------------------------------
 
-  /** Where the socket's next read goes. */
+  /** Returns the buffer for the socket's next read. */
   readonly target = (): Uint8Array => this.input.target()
 
-  /** `count` bytes have come to where `target` said. False stops the reading. */
+  /** Called when `count` bytes were read into the buffer from `target`. Returning false pauses reading. */
   readonly onRead = (count: number): boolean => {
     if (!this.isOpen) return false
     this.active = true
@@ -115,7 +118,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
   handleFrame(slab: Slab, start: number, end: number): void {
     const wrong = this.bareTokens ? this.header.bareToken(start) : this.header.read(slab.bytes, start, end)
     if (wrong !== undefined) {
-      this.closeMalformed(`a request cannot be read: ${wrong}`)
+      this.closeMalformed(`a request cannot be parsed: ${wrong}`)
       return
     }
     const request = new IncomingRequest(this, this.header, slab, slab.bytes, end, this.input.receivedAtMicros)
@@ -132,10 +135,11 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     }
   }
 
-  // ---- answers out ---------------------------------------------------------------------------------------------------
+  // ---- responses out
+  // -------------------------------------------------------------------------------------------------
 
   answer(request: IncomingRequest, parts: ReadonlyArray<Uint8Array>, leases: ReadonlyArray<Lease> | undefined): void {
-    assert(request.state === RequestState.PENDING, "a request is answered exactly once")
+    assert(request.state === RequestState.PENDING, "a request must get exactly one response")
     if (!this.isOpen) {
       request.ended()
       if (leases !== undefined) releaseAll(leases)
@@ -184,7 +188,9 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     this.traffic.turn.add(this)
   }
 
-  /** Runs at the end of each turn in which something was answered, sent or freed. */
+  /**
+   * Runs at the end of each event-loop tick in which a response was staged or sent, or the connection was unblocked.
+   */
   turn(): void {
     this.inTurn = false
     if (!this.isOpen) return
@@ -203,7 +209,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     }
   }
 
-  /** It has the answer, or is gone. */
+  /** Records that the client has read the stuck response or has disconnected. */
   private taken(): void {
     if (this.untaken === undefined) return
     this.traffic.recorder.taken(this.untaken, monotonicMicros())
@@ -217,14 +223,15 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     this.endOfTurn()
   }
 
-  /** Somebody is known: what strangers may not do, this one may. */
+  /** Marks the connection as authenticated and lifts the limits for unauthenticated clients. */
   readonly admit = (principal: Principal): void => {
     this.principal = principal
     this.frameBytesMax = this.traffic.limits.requestBytesMax
     this.handler.admitted(this)
   }
 
-  // ---- waiting -------------------------------------------------------------------------------------------------------
+  // ---- backpressure
+  // --------------------------------------------------------------------------------------------------
 
   mayHandle(): boolean {
     const { limits } = this.traffic
@@ -238,7 +245,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     )
   }
 
-  /** True when the connection is to read no more for now. */
+  /** Marks the connection as paused if it must stop reading, and returns true in that case. */
   private pauseIfNeeded(): boolean {
     const needed = this.traffic.mustWait(this) || this.input.hasBacklog || !this.mayHandle()
     if (needed && !this.paused) {
@@ -280,7 +287,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
   }
 
   readonly hold = (): void => {
-    assert(!this.held, "a connection is held by one request")
+    assert(!this.held, "only one request at a time may hold a connection")
     this.held = true
     this.halt()
     this.traffic.yields(this)
@@ -304,15 +311,16 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     this.endOfTurn()
   }
 
-  /** There will be no TLS, and no bytes. */
+  /** Called when the TLS handshake has failed. */
   readonly onInsecure = (reason: string): void => this.close(reason === "" ? null : reason)
 
-  // ---- the end -------------------------------------------------------------------------------------------------------
+  // ---- closing
+  // -------------------------------------------------------------------------------------------------------
 
-  /** The peer has sent all that it will. */
+  /** Called when the client has closed its half of the connection. */
   readonly onEnd = (): void => this.close(null)
 
-  /** The socket is gone: the kernel and Node read and write none of our memory any more. */
+  /** Called when the socket has closed. The kernel and Node no longer access the connection's buffers. */
   readonly onClose = (): void => {
     this.close(null)
     this.output.socketClosed()
@@ -348,7 +356,9 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     this.close(reason)
   }
 
-  /** Once per period. Not idle is who has sent or taken something since the last one. */
+  /**
+   * Runs the periodic idle check. A connection is idle if it has neither sent nor read anything since the last sweep.
+   */
   sweep(): void {
     if (this.active) {
       this.active = false
@@ -359,19 +369,21 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     this.idleSweeps++
     if (this.idleSweeps >= stuckSweepsMax && (this.finished || (this.traffic.isPrivileged(this) && this.mayHandle()))) {
       if (!this.finished) this.traffic.stats.closedStuck++
-      this.close(this.finished ? null : "it keeps the node's receive memory for a frame that it does not send")
+      this.close(this.finished ? null : "the client is holding the node's receive memory with a request that it does not finish sending")
       return
     }
-    // Who waits for us, for an answer or for the node's memory, is not idle. Who is muted may be gone: nobody would notice.
+    // A client that waits for a response or for receive memory is not idle. A muted client can be idle, because its
+    // socket is not read and a disconnect would go unnoticed.
     const waits = this.inFlight > 0 || (this.paused && !this.muted)
     if (this.idleSweeps < idleSweepsMax || (waits && !this.output.isStuck)) return
     this.traffic.stats.closedIdle++
-    this.close(this.output.isStuck ? "its peer has not read for connections.max.idle.ms" : null)
+    this.close(this.output.isStuck ? "the client has not read its responses for connections.max.idle.ms" : null)
   }
 
   private finishIfAnswered(): void {
     if (this.finished || this.first !== undefined || !this.output.isEmpty) return
-    // Bytes left unread at a close would make the kernel send a reset, which can overtake the answers: read them away.
+    // Keep reading and discard the input. Closing with unread bytes makes the kernel send a reset, which can overtake
+    // the responses.
     this.finished = true
     this.socket.endWriting()
     this.read()
@@ -394,10 +406,10 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     this.inFlight = 0
   }
 
-  /** A defect of ours must not reach the other connections of the turn. */
+  /** Closes the connection after a broker bug, so that the bug does not affect the other connections in this tick. */
   private fail(cause: unknown): false {
     this.traffic.stats.closedFailed++
-    this.close(`serving it failed: ${causeText(cause)}`)
+    this.close(`an internal error occurred: ${causeText(cause)}`)
     return false
   }
 
@@ -409,12 +421,12 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
   private log(kind: string, reason: string): void {
     this.traffic.warn(
       kind,
-      `The connection ${this.id} from ${this.remoteAddress}:${this.remotePort} was closed: ${reason}.`
+      `Closed connection ${this.id} from ${this.remoteAddress}:${this.remotePort}: ${reason}.`
     )
   }
 }
 
-/** What `respond` promises to keep unchanged, and copies of the rest. */
+/** Returns parts that are safe to keep: large leased parts by reference (see `respond`), and copies of the rest. */
 function keptParts(
   parts: ReadonlyArray<Uint8Array>,
   leases: ReadonlyArray<Lease> | undefined

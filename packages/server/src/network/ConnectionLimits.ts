@@ -1,4 +1,4 @@
-/** The limits on client connections, from the broker's configs of the moment. */
+/** Derives the limits on client connections from the broker's current configuration. */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { connectionOverrides } from "@chronik-effect/core/config/ConnectionOverrides.ts"
 import { type Listener, listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
@@ -19,7 +19,7 @@ export const connectionRatesOf = (broker: BrokerConfig, listeners: ReadonlyArray
   return {
     ofNode: broker.integer(RATE),
     ofListener: (listener) => {
-      // Earlier releases stored this key at run time without checking its value.
+      // Earlier releases stored this dynamic config without validating its value.
       const rate = Number.parseInt(broker.text(listenerKey(listener, RATE)) ?? "", 10)
       return Number.isNaN(rate) ? NO_RATES.ofListener(listener) : rate
     },
@@ -29,7 +29,10 @@ export const connectionRatesOf = (broker: BrokerConfig, listeners: ReadonlyArray
   }
 }
 
-/** Whole requests and partly received ones are each limited to the result, so each kind gets half of `queued.max.request.bytes`. */
+/**
+ * Returns half of `queued.max.request.bytes`, capped at the default, because the limit applies separately to complete
+ * and to partly received requests.
+ */
 export const inFlightBytesMaxOf = (broker: BrokerConfig): number => {
   const bytes = broker.integer("queued.max.request.bytes")
   return bytes > 0 ? Math.min(listenerDefaults.inFlightBytesMax, bytes / 2) : listenerDefaults.inFlightBytesMax

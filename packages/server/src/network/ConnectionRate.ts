@@ -1,20 +1,21 @@
 /**
- * `max.connection.creation.rate`, for the node and for each listener (KIP-612).
+ * Enforces `max.connection.creation.rate`, for the node and for each listener (KIP-612).
  *
- * As in Kafka, a connection over the rate is delayed, not closed, and each listener starts its connections in the order of their arrival.
- * A waiting connection is not read. Kafka leaves it in the listen backlog; here it waits in a queue of the same size.
+ * As in Kafka, a connection over the rate is delayed, not closed, and each listener starts its connections in arrival
+ * order. A waiting connection is not read. Kafka leaves it in the listen backlog; here it waits in a queue of the same
+ * size.
  */
 import { TokenBucket } from "@chronik-effect/core/quota/TokenBucket.ts"
 
 export interface ConnectionRates {
-  /** Connections per second, all listeners together. */
+  /** Connections per second, for all listeners together. */
   readonly ofNode: number
   readonly ofListener: (listener: string) => number
-  /** Does not count towards `ofNode`. */
+  /** The listener whose connections do not count toward `ofNode`. */
   readonly exemptListener: string | undefined
-  /** An idle node accepts the connections of this many seconds at once. */
+  /** The burst size: an idle node accepts this many seconds' worth of connections at once. */
   readonly burstSeconds: number
-  /** Per listener. */
+  /** The maximum number of waiting connections per listener. */
   readonly waitingMax: number
 }
 
@@ -42,12 +43,15 @@ export interface Arrival {
 const NODE = ""
 
 export class ConnectionRate {
-  /** Connections in all queues. */
+  /** The number of connections in all queues. */
   waiting = 0
   readonly #rates: () => ConnectionRates
   readonly #timers: Timers
   readonly #buckets = new Map<string, TokenBucket>()
-  /** The first connection of a queue has been counted, and a timer runs for it. */
+  /**
+   * The waiting connections by listener. The first connection in each queue has already been counted and has a running
+   * timer.
+   */
   readonly #queues = new Map<string, Array<Arrival>>()
 
   /** `rates` is called for each connection, because the rates can change at run time. */
@@ -56,7 +60,10 @@ export class ConnectionRate {
     this.#timers = timers
   }
 
-  /** Starts the connection now or when it is due. False: the listener's queue is full, and the caller closes the connection. */
+  /**
+   * Starts the connection now or after its delay. Returns false if the listener's queue is full, and the caller must
+   * then close the connection.
+   */
   offer(listener: string, arrival: Arrival): boolean {
     const queue = this.#queues.get(listener) ?? []
     if (queue.length >= this.#rates().waitingMax) return false

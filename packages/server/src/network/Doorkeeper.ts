@@ -1,24 +1,28 @@
 /**
- * The port up to whoever finds out who is behind a connection, on listeners where clients log in.
+ * The interface between the network layer and SASL authentication.
  *
- * A visitor's requests go to what `greet` gives back, which answers those of the login itself and hands the others on once somebody is
- * known. Until then a visitor has small frames, little time, and gives way to newer ones when there are many.
+ * On a SASL listener, a connection's requests go to the function that `greet` returns. That function handles the SASL
+ * requests, and passes other requests on once the client has authenticated. Until then the connection has a small frame
+ * limit and a deadline, and it is closed in favor of newer connections if there are too many.
  */
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Context } from "effect"
 import type { Connection, Request } from "./RequestHandler.ts"
 
 export interface Visitor extends Connection {
-  /** Somebody is known from now on: the limits of strangers are lifted. */
+  /** Marks the connection as authenticated and lifts the limits for unauthenticated clients. */
   readonly admit: (principal: Principal) => void
-  /** True: what comes are bare tokens, without a header of Kafka's. They arrive as SaslAuthenticate of version -1. */
+  /**
+   * Whether frames are raw SASL tokens without a Kafka header. They are delivered as SaslAuthenticate requests with
+   * version -1.
+   */
   bareTokens: boolean
-  /** Called once when the connection is gone. */
+  /** Called once, when the connection has closed. */
   onGone: (() => void) | undefined
 }
 
 export interface Doorkeeper {
-  /** `warn` writes to the log, and leaves out what comes too often. */
+  /** Returns the request handler for a new connection. `warn` logs a warning, with rate limiting. */
   readonly greet: (
     visitor: Visitor,
     next: (request: Request) => void,
@@ -26,7 +30,7 @@ export interface Doorkeeper {
   ) => (request: Request) => void
 }
 
-/** Absent: nobody gets in where clients log in. */
+/** The node's authenticator. Without one, SASL listeners reject every client. */
 export const Doorkeepers: Context.Reference<Doorkeeper | undefined> = Context.Reference("chronik/network/Doorkeeper", {
   defaultValue: (): Doorkeeper | undefined => undefined
 })

@@ -1,24 +1,25 @@
 /**
- * One request of a connection: the decoded header, the claim on the frame's bytes and the place of its answer.
+ * One request on a connection: its decoded header, its reference to the frame's bytes, and the slot for its response.
  *
- * The only object that the hot path allocates per request; it is its own slot in the connection's queue of answers (a
- * linked list, so that the queue costs nothing).
+ * This is the only object that the hot path allocates per request. It is also a node in the connection's response
+ * queue, a linked list, so the queue allocates nothing.
  *
- * **Bytes** belong to `slab`. The connection holds it while `handle` runs, `retain` for longer.
+ * The bytes belong to `slab`. The connection holds a reference to the slab while `handle` runs. Use `retain` to keep it
+ * longer.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Lease, Slab } from "../io/Slabs.ts"
 import type { Connection, Request } from "./RequestHandler.ts"
 import type { RequestHeader } from "./RequestHeader.ts"
 
-/** What a request needs of the connection that it came by. */
+/** The part of a connection that its requests use. */
 export interface RequestOwner extends Connection {
   readonly answer: (
     request: IncomingRequest,
     parts: ReadonlyArray<Uint8Array>,
     leases: ReadonlyArray<Lease> | undefined
   ) => void
-  /** Of the socket, when that request's answer may be written to it now; else -1. */
+  /** Returns the socket's file descriptor if the request's response may be written to it now, and -1 otherwise. */
   readonly descriptorFor: (request: IncomingRequest) => number
   readonly sentAhead: (bytes: number) => void
 }
@@ -41,10 +42,10 @@ export class IncomingRequest implements Request {
   stalledMicros = 0
   private readonly slab: Slab
   private retained = 0
-  /** The request after this one on the same connection, while this one waits for its answer to leave. */
+  /** The next request on the same connection. Set only until this request's response is sent. */
   next: IncomingRequest | undefined = undefined
   state: RequestState = RequestState.PENDING
-  /** The answer, while requests before this one are not answered yet. */
+  /** The response, held here while earlier requests are still pending. */
   heldParts: ReadonlyArray<Uint8Array> = NO_PARTS
   heldLeases: ReadonlyArray<Lease> | undefined = undefined
   heldBytes = 0
@@ -75,7 +76,7 @@ export class IncomingRequest implements Request {
   }
 
   release(): void {
-    assert(this.retained > 0, "a request's bytes are released once for each retain")
+    assert(this.retained > 0, "a request's bytes must be released exactly once per retain")
     this.retained--
     this.slab.release()
   }
@@ -103,7 +104,7 @@ export class IncomingRequest implements Request {
     this.connection.close(reason)
   }
 
-  /** Keeps an answer until those before it have left. */
+  /** Holds the response until all earlier responses have been sent. */
   hold(parts: ReadonlyArray<Uint8Array>, leases: ReadonlyArray<Lease>, bytes: number): void {
     this.state = RequestState.HELD
     this.heldParts = parts
@@ -111,7 +112,10 @@ export class IncomingRequest implements Request {
     this.heldBytes = bytes
   }
 
-  /** The answer has left or is dropped: nothing of it may be kept alive by whoever still holds the request. */
+  /**
+   * Clears the response after it was sent or dropped, so that a remaining reference to the request does not keep it in
+   * memory.
+   */
   ended(): void {
     this.state = RequestState.ENDED
     this.next = undefined

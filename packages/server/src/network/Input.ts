@@ -1,14 +1,16 @@
 /**
- * The receiving half of a connection: bytes to frames, in order, each whole and in place.
+ * The receiving half of a connection: splits the byte stream into whole, contiguous frames and delivers them in order.
  *
- * A read lands in the listener's shared buffer. Its complete frames are copied into a slab and handled at once. The
- * incomplete rest is kept: a short one as a *stash* which is put before the next read's bytes, a long one in an *assembly*
- * slab that the socket then reads into directly. An assembly grows with what has really come, never with what a length
- * prefix claims. Frames that have come when no more may be handled are the *backlog*: they are first when it goes on.
+ * A read goes into the listener's shared buffer. Complete frames are copied into a slab and handled immediately. Other
+ * bytes are kept in one of three places:
+ * - The *stash* holds a small incomplete frame, which is prepended to the next read.
+ * - The *assembly* is a slab for a large incomplete frame, and the socket reads directly into it. It grows with the
+ *   bytes that have actually arrived. A length prefix is trusted only up to `TRUSTED_FRAME_BYTES_MAX`.
+ * - The *backlog* holds frames that arrived while the connection was paused. They are handled first when it resumes.
  *
- * Deliberately absent: what is in a frame, and when reading stops.
+ * This module does not parse frames and does not decide when reading pauses.
  *
- * **Ownership** `stash`, `assembly` and `backlog` each hold one reference to their slab.
+ * **Ownership:** `stash`, `assembly` and `backlog` each hold one reference to their slab.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { RECEIVE_LEAD_BYTES, type Slab } from "../io/Slabs.ts"
@@ -17,25 +19,31 @@ import { otherProtocol } from "./OtherProtocols.ts"
 import type { Participant, Traffic } from "./Traffic.ts"
 
 const LENGTH_BYTES = 4
-/** Frames up to this size wait in the shared buffer's lead for their rest; larger ones are worth a slab of their own. */
+/** Incomplete frames up to this size are stashed. Larger frames get their own slab. */
 const STASHED_FRAME_BYTES_MAX = 64 * 1024
 const ASSEMBLY_GROWTH = 4
-/** A batch of Kafka's usual largest size, with its request around it. */
+/**
+ * The largest frame whose memory may be allocated up front: a batch of Kafka's default maximum size plus the request
+ * around it.
+ */
 const TRUSTED_FRAME_BYTES_MAX = 1024 * 1024 + 64 * 1024
 
-/** The connection, as its receiving half sees it. */
+/** The part of a connection that its input uses. */
 export interface FrameOwner extends Participant {
   readonly isOpen: boolean
-  /** A longer frame ends the connection: `socket.request.max.bytes`, and less for strangers. */
+  /**
+   * The frame size limit: `socket.request.max.bytes`, or less before authentication. A larger frame closes the
+   * connection.
+   */
   readonly frameBytesMax: number
   readonly mayHandle: () => boolean
-  /** The frame without its length. */
+  /** Handles one frame. The range excludes the length prefix. */
   readonly handleFrame: (slab: Slab, start: number, end: number) => void
   readonly closeMalformed: (reason: string) => void
 }
 
 export class Input {
-  /** When the bytes of the frame that is being handled came. */
+  /** The arrival time of the frame that is being handled. */
   receivedAtMicros = 0
   private readonly owner: FrameOwner
   private readonly traffic: Traffic
@@ -44,7 +52,7 @@ export class Input {
   private assembly: Slab | undefined = undefined
   private assemblyBytes = 0
   private assemblyNeed = 0
-  /** Whether the socket was last told to read into the assembly. */
+  /** Whether the socket's current read target is the assembly. */
   private direct = false
   private backlog: Slab | undefined = undefined
   private backlogStart = 0
@@ -59,7 +67,7 @@ export class Input {
     return this.backlog !== undefined
   }
 
-  /** Forgets what is half received or not yet handled. */
+  /** Discards all incomplete and unhandled frames. */
   drop(): void {
     if (this.stash !== undefined) this.dropStash()
     this.assembly?.release()
@@ -68,7 +76,7 @@ export class Input {
     this.backlog = undefined
   }
 
-  /** Where the socket's next read goes. */
+  /** Returns the buffer for the socket's next read. */
   readonly target = (): Uint8Array => {
     this.direct = this.assembly !== undefined && this.backlog === undefined && this.owner.isOpen
     if (!this.direct) return this.traffic.slabs.receiveTarget
@@ -76,7 +84,7 @@ export class Input {
     return bytes.subarray(this.assemblyBytes, Math.min(this.assemblyNeed, bytes.length))
   }
 
-  /** `count` bytes have come to where `target` said. */
+  /** Processes `count` bytes that were read into the buffer from `target`. */
   received(count: number): void {
     this.receivedAtMicros = monotonicMicros()
     if (this.direct) {
@@ -98,7 +106,10 @@ export class Input {
     if (start < end && this.owner.isOpen) this.take(receive, start, end)
   }
 
-  /** Handles the complete frames of `bytes[start, end)`, which is not ours to keep, and keeps the rest. */
+  /**
+   * Handles the complete frames in `bytes[start, end)` and saves the rest. `bytes` is borrowed, so everything is
+   * copied.
+   */
   private take(bytes: Uint8Array, start: number, end: number): void {
     if (!this.owner.mayHandle()) {
       this.keepBacklog(bytes, start, end)
@@ -118,7 +129,7 @@ export class Input {
     else this.keepBacklog(bytes, handled, end)
   }
 
-  /** End of the last complete frame, or -1 when a length is out of bounds and the connection was closed. */
+  /** Returns the end of the last complete frame, or -1 if a length was invalid and the connection was closed. */
   private completeFrames(bytes: Uint8Array, start: number, end: number): number {
     let pos = start
     while (end - pos >= LENGTH_BYTES) {
@@ -130,19 +141,21 @@ export class Input {
     return pos
   }
 
-  /** The length prefix at `pos`; -1 when it is out of bounds: then the connection was closed. */
+  /** Returns the length prefix at `pos`. If it is out of bounds, closes the connection and returns -1. */
   private frameLength(bytes: Uint8Array, pos: number): number {
     const length = (bytes[pos]! << 24) | (bytes[pos + 1]! << 16) | (bytes[pos + 2]! << 8) | bytes[pos + 3]!
     const max = this.owner.frameBytesMax
     if (length >= 0 && length <= max) return length
     this.owner.closeMalformed(
       otherProtocol(bytes, pos) ??
-        `a frame claims ${length} bytes, which is not between 0 and ${this.traffic.limitName(max)}=${max}`
+        `a request has a length of ${length} bytes, which is not between 0 and ${this.traffic.limitName(max)}=${max}`
     )
     return -1
   }
 
-  /** Hands out the frames in `slab` until no more may be handled; returns where it stopped. */
+  /**
+   * Delivers the frames in `slab` until the connection cannot handle more. Returns the position at which it stopped.
+   */
   private handleFrames(slab: Slab, start: number, end: number): number {
     const { bytes } = slab
     let pos = start
@@ -184,7 +197,7 @@ export class Input {
     this.traffic.assembles(this.owner, this.assembly.bytes.length)
   }
 
-  /** Moves what the frame still needs from the shared buffer; returns how many bytes it took. */
+  /** Copies the bytes that the frame still needs from the shared buffer, and returns their count. */
   private appendToAssembly(bytes: Uint8Array, start: number, end: number): number {
     const count = Math.min(end - start, this.assemblyNeed - this.assemblyBytes)
     const needed = this.assemblyBytes + count
@@ -197,7 +210,10 @@ export class Input {
     return count
   }
 
-  /** The assembly has grown: handle the frame when it is complete, make room when it is full. */
+  /**
+   * Called after bytes were added to the assembly. Handles the frame if it is complete, or grows the assembly if it is
+   * full.
+   */
   private assemble(): void {
     const slab = this.assembly!
     const need = this.assemblyNeed
@@ -206,7 +222,7 @@ export class Input {
       this.growAssembly(Math.min(need, this.assemblyBytes * ASSEMBLY_GROWTH))
       return
     }
-    assert(this.assemblyBytes === need, "an assembly holds one frame")
+    assert(this.assemblyBytes === need, "an assembly must hold exactly one frame")
     this.assembly = undefined
     this.traffic.assembles(this.owner, 0)
     if (this.owner.mayHandle()) {
@@ -233,7 +249,10 @@ export class Input {
     this.backlogEnd = kept + end - start
   }
 
-  /** The backlog's frames are handled where they lie: one that was assembled alone is larger than a slab of the ring. */
+  /**
+   * Handles the backlog's frames in place. An assembled frame can be larger than the ring's slabs, so it is not copied
+   * into one.
+   */
   takeBacklog(): void {
     const backlog = this.backlog
     if (backlog === undefined) return

@@ -1,13 +1,13 @@
 /**
- * Accepts, bounds and ends the connections of Kafka clients.
+ * The Kafka listener: accepts, limits and closes client connections.
  *
- * `KafkaPort` has bound the addresses; here they are accepted on, and requests go to the `RequestHandler`. Connections that come in
- * between wait unread.
+ * `KafkaPort` has already bound the addresses. This service accepts connections on them and passes requests to the
+ * `RequestHandler`. Connections that arrive between the two steps wait unread.
  *
- * At the end of its scope: no new connections, no new requests; answers in flight leave (for `drainMs` at most); then
- * everything is closed.
+ * When its scope closes, the listener stops accepting connections and requests, sends the pending responses for at most
+ * `drainMs`, and then closes everything.
  *
- * One supervised fiber sweeps all connections for idleness; a connection itself has neither fiber nor timer.
+ * One supervised fiber checks all connections for idleness, so a connection needs no fiber or timer of its own.
  */
 
 import { canonicalHost } from "@chronik-effect/core/security/HostAddress.ts"
@@ -36,24 +36,26 @@ export interface ConnectionLimits {
   readonly overrides?: ReadonlyMap<string, number> | undefined
   /** `listener.name.X.max.connections`. */
   readonly listenerMax?: (listener: string) => number
-  /** What the process may open, and how many of it may be connections: the rest is for files. */
+  /**
+   * The process's file descriptor limit, and how many descriptors connections may use. The rest is reserved for files.
+   */
   readonly descriptors?: { readonly limit: number; readonly connections: number } | undefined
 }
 
 export interface KafkaListenerOptions extends Partial<Omit<TrafficLimits, "idleSweepsMax" | "stuckSweepsMax">> {
-  /** Asked for each new connection: they may change while the node runs. */
+  /** Called for each new connection, because the limits can change at run time. */
   readonly connectionLimits?: () => ConnectionLimits
-  /** Asked for each new connection, too. */
+  /** Called for each new connection, because the rates can change at run time. */
   readonly connectionRates?: () => ConnectionRates
   /** `connections.max.idle.ms`. */
   readonly connectionsMaxIdleMs?: number
-  /** After this time a peer is given up that holds the node's receive memory and sends nothing. */
+  /** How long a client may hold the node's receive memory without sending anything before it is disconnected. */
   readonly stuckMs?: number
-  /** How long somebody has who connects where clients log in, until it is known who it is. */
+  /** How long a new connection has to authenticate. */
   readonly strangerMs?: number
-  /** How many of them there may be; beyond it the one that has come first gives way. */
+  /** The maximum number of unauthenticated connections. Beyond it, the oldest is closed. */
   readonly strangersMax?: number
-  /** How long answers in flight are waited for at shutdown. */
+  /** How long shutdown waits for pending responses. */
   readonly drainMs?: number
 }
 
@@ -73,34 +75,42 @@ export const listenerDefaults: Required<KafkaListenerOptions> = {
   outputBytesTotalMax: 256 * 1024 * 1024
 }
 
-/** Sweeps in the shortest of the times after which a connection is closed. */
+/** The number of sweeps within the shorter of the idle and stuck timeouts. */
 const SWEEPS = 4
 const WARNINGS_PER_SWEEP_MAX = 5
-/** Part of the connections that must be left before a lack of descriptors is news again. */
+/**
+ * A descriptor shortage is logged again only after the connection count has dropped below this fraction of the limit.
+ */
 const SAID_AGAIN_BELOW = 0.9
-/** How long peers have to close their half after the last answer of a shutdown. */
+/** How long clients have to close their half of the connection after the last response of a shutdown. */
 const LINGER_MS = 250
 
 export class KafkaListener extends Context.Service<
   KafkaListener,
   {
-    /** Of the first listener. */
+    /** The host of the first listener. */
     readonly host: string
-    /** The port that was really bound. */
+    /** The port that was actually bound. */
     readonly port: number
-    /** A connection from within the node, as somebody who need not log in. It counts as one of the first listener. */
+    /**
+     * Opens an in-process connection that is already authenticated as `principal`. It counts as a connection of the
+     * first listener.
+     */
     readonly connectInside: (principal: Principal, handlers: ClientSocketHandlers) => ClientSocket
     /** Live counters, read by metrics. */
     readonly stats: TrafficStats
-    /** Bytes of receive memory in use; 0 when no request is in flight. */
+    /** Returns the bytes of receive memory in use, which is 0 when no request is in flight. */
     readonly receivedBytesInUse: () => number
-    /** True while any request's bytes are still claimed by somebody. */
+    /** Whether the bytes of any request are still retained. */
     readonly hasReferences: () => boolean
-    /** No new connections, no new requests; completes when all is answered and closed. Runs by itself at the scope's end. */
+    /**
+     * Stops accepting connections and requests, and completes when all responses are sent and all connections are
+     * closed. Runs automatically when the scope closes.
+     */
     readonly shutdown: Effect.Effect<void>
   }
 >()("chronik/KafkaListener") {
-  /** Over a port that is bound already. */
+  /** Creates the listener on a port that is already bound. */
   static readonly layerOnPort = (
     options: KafkaListenerOptions = {}
   ): Layer.Layer<KafkaListener, never, KafkaPort | RequestHandler> => Layer.effect(KafkaListener, make(options))
@@ -163,7 +173,7 @@ const makeTimers: Effect.Effect<Timers, never, Scope.Scope> = Effect.gen(functio
   }
 })
 
-/** How a connection has come: by a listener, or from within the node. */
+/** The origin of a connection: a listener, or the node itself. */
 interface Way {
   readonly name: string
   readonly protocol?: SecurityProtocol
@@ -176,29 +186,29 @@ interface StrangerLimits {
   readonly sweeps: number
 }
 
-/** The open connections, from accept until the socket is gone. */
+/** The open connections, from accept until their sockets have closed. */
 class Connections implements ConnectionHandler {
   readonly all: Set<Connection> = new Set()
   readonly handle: ConnectionHandler["handle"]
   private readonly traffic: Traffic
   private readonly notify: ConnectionHandler["closed"]
   private readonly admit: (typeof RequestHandler.Service)["admit"]
-  /** Connections that were not admitted and whose peers have to wait before they learn it. */
+  /** Connections that a quota rejected. They are closed after a delay, to slow down their clients. */
   private readonly turnedAway: Set<NetSocket> = new Set()
   private readonly limits: () => ConnectionLimits
   private readonly rate: ConnectionRate
-  /** Open connections by the address of their peer. */
+  /** The number of open connections per client address. */
   private readonly byAddress = new Map<string, number>()
   private readonly byListener = new Map<string, number>()
   private saidDescriptors = false
   private lastId = 0
-  /** Those that still owe answers to their peer. */
+  /** The connections that have not finished sending their responses. */
   private readonly owing: Set<unknown> = new Set()
   private onSettled: (() => void) | undefined = undefined
   private onEmpty: (() => void) | undefined = undefined
 
   private readonly doorkeeper: Doorkeeper | undefined
-  /** Connections of whom nothing is known yet, the oldest first, and for how many sweeps they are so. */
+  /** The unauthenticated connections, oldest first, each with its age in sweeps. */
   private readonly strangers: Map<Connection, number> = new Map()
   private readonly strangerLimits: StrangerLimits
 
@@ -220,18 +230,18 @@ class Connections implements ConnectionHandler {
     this.rate = rate
   }
 
-  /** A connection from the network. It is added when the connection rates allow it. */
+  /** Handles a new network connection. It is added as soon as the connection rates allow it. */
   arrive(socket: NetSocket, way: Way): void {
     const refusal = this.refusalFor(socket.remoteAddress, way.name)
     if (refusal !== undefined) this.refuse(socket, refusal)
     else if (!this.rate.offer(way.name, { start: () => this.add(socket, way), destroy: () => socket.destroy() })) {
-      this.refuse(socket, "max.connection.creation.rate is exceeded, and too many connections are waiting already.")
+      this.refuse(socket, "max.connection.creation.rate is exceeded, and too many connections are already waiting.")
     }
   }
 
   private refuse(socket: NetSocket, reason: string): void {
     this.traffic.stats.connectionsRefused++
-    if (reason !== "") this.traffic.warn("refused", `A connection from ${socket.remoteAddress} was refused: ${reason}`)
+    if (reason !== "") this.traffic.warn("refused", `Rejected a connection from ${socket.remoteAddress}: ${reason}`)
     socket.destroy()
   }
 
@@ -258,59 +268,60 @@ class Connections implements ConnectionHandler {
     shown.start(connection)
   }
 
-  /** Somebody of whom it is not known yet who it is: by a login, or by the certificate that he shows. */
+  /** Starts authenticating a connection, by SASL or by its client certificate. */
   private meet(connection: Connection, { protocol, certificates }: Way): void {
     const { doorkeeper, strangers, traffic } = this
     connection.frameBytesMax = Math.min(traffic.limits.strangerBytesMax, traffic.limits.requestBytesMax)
     if (protocol !== undefined && usesSasl(protocol)) {
       connection.receive =
         doorkeeper?.greet(connection, this.handle, traffic.warn) ??
-        (() => connection.close("nobody can log in on this node"))
+        (() => connection.close("SASL authentication is not available on this node"))
     } else {
       connection.onSecured = ({ subject }) => {
         const principal = certificates?.principalOf(subject)
         if (principal === undefined)
-          connection.close(`no rule makes a name of the subject of its certificate, ${subject}`)
+          connection.close(`no rule in ssl.principal.mapping.rules matches the subject of the client certificate, ${subject}`)
         else connection.admit(principal)
       }
     }
     strangers.set(connection, 0)
     if (strangers.size <= this.strangerLimits.most) return
     const [first] = strangers.keys()
-    first!.close("it has not logged in, and newer ones need its place")
+    first!.close("there are too many unauthenticated connections, and this was the oldest")
   }
 
   readonly admitted: ConnectionHandler["admitted"] = (connection) => void this.strangers.delete(connection)
 
-  /** Once per period. */
+  /** Runs the periodic idle and authentication timeouts. */
   sweep(): void {
     for (const connection of this.all) connection.sweep()
     for (const [connection, sweeps] of this.strangers) {
       if (sweeps < this.strangerLimits.sweeps) this.strangers.set(connection, sweeps + 1)
-      else connection.close("it has not logged in in time")
+      else connection.close("the client did not authenticate in time")
     }
   }
 
-  /** Why there can be no further connection; empty when it has been said. */
+  /**
+   * Returns the reason why a new connection is rejected, or undefined if it is allowed. An empty string rejects it
+   * without logging.
+   */
   private refusalFor(address: string, listener: string): string | undefined {
     const { connectionsMax, connectionsPerIpMax, overrides, listenerMax, descriptors } = this.limits()
     const open = this.all.size + this.turnedAway.size + this.rate.waiting
-    if (open >= connectionsMax) return `max.connections=${connectionsMax} are open already.`
+    if (open >= connectionsMax) return `the limit max.connections=${connectionsMax} is reached.`
     const override = overrides?.size ? overrides.get(canonicalHost(address)) : undefined
     if ((this.byAddress.get(address) ?? 0) >= (override ?? connectionsPerIpMax)) {
-      return `max.connections.per.ip${override === undefined ? "" : ".overrides"}=${override ?? connectionsPerIpMax} are open already.`
+      return "the limit " + `max.connections.per.ip${override === undefined ? "" : ".overrides"}=${override ?? connectionsPerIpMax} ` + "is reached."
     }
     const ownMax = listenerMax?.(listener) ?? connectionsMax
     if ((this.byListener.get(listener) ?? 0) >= ownMax)
-      return `${listener} has its max.connections=${ownMax} open already.`
+      return `the limit max.connections=${ownMax} of listener ${listener} is reached.`
     if (descriptors === undefined || open < descriptors.connections * SAID_AGAIN_BELOW) this.saidDescriptors = false
     if (descriptors === undefined || open < descriptors.connections) return undefined
     if (this.saidDescriptors) return ""
     this.saidDescriptors = true
     return (
-      `${open} are open, and the rest of the ${descriptors.limit} open files that this process may have is kept for data. ` +
-      'Raise "ulimit -n" (LimitNOFILE of a service), or close idle connections sooner with connections.max.idle.ms. ' +
-      "Further ones are refused without a word until there is room."
+      `${open} connections are open, and the rest of this process's ${descriptors.limit} file descriptors is reserved for data files. Raise "ulimit -n" (LimitNOFILE for a systemd service), or lower connections.max.idle.ms to close idle connections sooner. Further rejections are not logged until the number of connections drops.`
     )
   }
 
@@ -322,10 +333,13 @@ class Connections implements ConnectionHandler {
   readonly acceptFailed = (message: string): void =>
     this.traffic.warn(
       "accept",
-      `A connection could not be accepted: ${message}. If descriptors have run out, raise "ulimit -n" or lower max.connections.`
+      `Cannot accept a connection: ${message}. If the process is out of file descriptors, raise "ulimit -n" or ` + "lower max.connections."
     )
 
-  /** Ends all connections as soon as they are answered; each callback runs once. */
+  /**
+   * Closes each connection once its responses are sent. Calls `onSettled` when all responses are sent, and `onEmpty`
+   * when all sockets have closed.
+   */
   end(onSettled: () => void, onEmpty: () => void): void {
     this.onSettled = onSettled
     this.onEmpty = onEmpty
@@ -347,7 +361,7 @@ class Connections implements ConnectionHandler {
     try {
       this.notify(connection)
     } catch (cause) {
-      this.traffic.warn("handler", `Forgetting the closed connection ${connection.id} failed: ${String(cause)}.`)
+      this.traffic.warn("handler", `Cannot clean up after closed connection ${connection.id}: ${String(cause)}.`)
     }
     this.report()
   }
@@ -373,7 +387,7 @@ const shutDown = Effect.fnUntraced(function* (port: KafkaPort["Service"], connec
     () => Deferred.doneUnsafe(settled, Exit.void),
     () => Deferred.doneUnsafe(empty, Exit.void)
   )
-  // A finalizer is uninterruptible, and a timeout cannot cut what cannot be interrupted.
+  // Finalizers are uninterruptible, so the waits must be made interruptible for the timeouts to work.
   yield* Effect.timeoutOption(Effect.interruptible(Deferred.await(settled)), Duration.millis(drainMs))
   yield* Effect.timeoutOption(Effect.interruptible(Deferred.await(empty)), Duration.millis(LINGER_MS))
   for (const connection of connections.all) connection.close(null)
@@ -386,7 +400,7 @@ const sweeping = (
   periodMs: number
 ): Effect.Effect<unknown, never, Scope.Scope> =>
   supervise(
-    { name: "kafka listener sweep", part: "network", waits: { time: "its next round" }, restart: "always" },
+    { name: "kafka listener sweep", part: "network", waits: { time: "the next sweep" }, restart: "always" },
     Effect.gen(function* () {
       while (true) {
         yield* Effect.sleep(Duration.millis(periodMs))
@@ -401,7 +415,7 @@ interface Warnings {
   readonly nextPeriod: () => void
 }
 
-/** A few warnings of each kind per sweep period; then only their number, when the period ends. */
+/** Logs a few warnings of each kind per sweep period. At the end of the period, logs how many more were suppressed. */
 const makeWarnings: Effect.Effect<Warnings> = Effect.map(Effect.context<never>(), (context): Warnings => {
   const log = (message: string) => Effect.runForkWith(context)(Effect.logWarning(message))
   const counts = new Map<string, number>()
@@ -414,7 +428,7 @@ const makeWarnings: Effect.Effect<Warnings> = Effect.map(Effect.context<never>()
     nextPeriod: () => {
       for (const [kind, count] of counts) {
         const more = count - WARNINGS_PER_SWEEP_MAX
-        if (more > 0) log(`${more} more warnings of the kind "${kind}" about Kafka connections were left out.`)
+        if (more > 0) log(`Suppressed ${more} more "${kind}" warnings about Kafka connections.`)
       }
       counts.clear()
     }

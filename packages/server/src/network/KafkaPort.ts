@@ -1,8 +1,9 @@
 /**
- * The addresses on which clients of Kafka are served, bound before anything else is touched: a port that is taken ends the start.
+ * Binds the addresses of the Kafka listeners. This happens before anything else, so that a port in use fails startup
+ * early.
  *
- * A node has one or several, each with a name. What came by one of them is told the addresses of that one (`endpoints`): so clients
- * inside and outside of a container find the same broker by different ways.
+ * A node has one or more named listeners. A client receives the advertised addresses (`endpoints`) of the listener that
+ * it connected through, so clients inside and outside a container can reach the same broker at different addresses.
  */
 import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Context, Effect, Layer } from "effect"
@@ -14,13 +15,13 @@ import type { Certificates } from "./Certificates.ts"
 
 export interface KafkaPortOptions {
   readonly host: string
-  /** 0: any free port. */
+  /** 0 selects any free port. */
   readonly port: number
-  /** `data`: read by Node's ordinary events instead of into our own memory. */
+  /** `data` reads through Node's ordinary stream events instead of into the broker's own buffers. */
   readonly receive?: "onread" | "data"
-  /** Of the listeners with TLS, by name. */
+  /** The TLS setup of each TLS listener, by name. */
   readonly certificates?: ReadonlyMap<string, Certificates> | undefined
-  /** Connections that may wait to be accepted: `socket.listen.backlog.size`. */
+  /** The maximum number of connections waiting to be accepted: `socket.listen.backlog.size`. */
   readonly backlog?: number
 }
 
@@ -28,28 +29,28 @@ export interface BoundListener {
   readonly name: string
   readonly protocol: SecurityProtocol
   readonly host: string
-  /** The port that was really bound. */
+  /** The port that was actually bound. */
   readonly port: number
-  /** What clients are told that have come by this one. */
+  /** The address that is advertised to this listener's clients. */
   readonly advertised: { readonly host: string; readonly port: number }
   readonly socket: Listening
-  /** Where it speaks TLS. */
+  /** Set if the listener uses TLS. */
   readonly certificates?: Certificates | undefined
 }
 
 export class KafkaPort extends Context.Service<
   KafkaPort,
   {
-    /** Of the first listener, as is the port. */
+    /** The host and port of the first listener. */
     readonly host: string
     readonly port: number
-    /** At least one. */
+    /** Never empty. */
     readonly listeners: ReadonlyArray<BoundListener>
-    /** What the cluster is told. */
+    /** The endpoints to register with the cluster. */
     readonly endpoints: ReadonlyArray<EndpointImage>
   }
 >()("chronik/KafkaPort") {
-  /** One address without a name of its own. */
+  /** Binds a single plaintext listener with the default name. */
   static readonly layer = ({ host, port, ...options }: KafkaPortOptions): Layer.Layer<KafkaPort, ListenError> =>
     KafkaPort.layerOf([{ name: DEFAULT_LISTENER, host, port, protocol: "PLAINTEXT" }], options)
 

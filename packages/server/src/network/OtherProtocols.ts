@@ -1,23 +1,26 @@
 /**
- * What speaks to the Kafka port without speaking Kafka: the health checks of load balancers and Kubernetes, browsers, and
- * clients that are set to TLS. Kafka's frames begin with a length, so the first four bytes of those read as a size of
- * hundreds of megabytes, which tells nobody what to change.
+ * Recognizes other protocols on the Kafka port, to give a useful error. Typical sources are health checks from load
+ * balancers and Kubernetes, browsers, and clients that are configured for TLS. A Kafka frame starts with its length, so
+ * their first four bytes would otherwise be reported as a size of hundreds of megabytes.
  *
- * It deliberately looks at what is refused anyway: a frame whose length is in bounds is never suspected.
+ * Only input that is already rejected is examined. A frame with a valid length is never treated as another protocol.
  */
 
-/** The methods of HTTP and the preface of HTTP/2, as their first four bytes. */
+/** The first four bytes of the HTTP methods and of the HTTP/2 preface. */
 const HTTP = new Set(["GET ", "HEAD", "POST", "PUT ", "PATC", "DELE", "OPTI", "CONN", "TRAC", "PRI "])
 const TLS_HANDSHAKE = 0x16
 const TLS_MAJOR_VERSION = 3
 
-/** Why `bytes` from `pos`, of which there are at least four, are no frame; undefined when nothing is recognised. */
+/**
+ * Returns an error message if the bytes at `pos` start a known protocol, and undefined otherwise. At least four bytes
+ * must be available.
+ */
 export const otherProtocol = (bytes: Uint8Array, pos: number): string | undefined => {
   if (bytes[pos] === TLS_HANDSHAKE && bytes[pos + 1] === TLS_MAJOR_VERSION) {
-    return "it speaks TLS and this port does not: set the client's security.protocol to PLAINTEXT (ssl: false)"
+    return "the client uses TLS, but this port does not: set the client's security.protocol to PLAINTEXT (ssl: false)"
   }
   const word = String.fromCharCode(bytes[pos]!, bytes[pos + 1]!, bytes[pos + 2]!, bytes[pos + 3]!)
   return HTTP.has(word)
-    ? "it speaks HTTP and this port the Kafka protocol: a health check is to open a TCP connection and no more"
+    ? "the client uses HTTP, but this port uses the Kafka protocol: a health check should only open a TCP connection"
     : undefined
 }

@@ -1,12 +1,13 @@
 /**
- * What leaves a connection: answers staged during a turn, written together at its end.
+ * The sending half of a connection: stages responses during an event-loop tick and writes them together at its end.
  *
- * Small parts are copied behind one another into one reusable buffer, large leased ones are kept by reference between them;
- * `flush` hands everything to the socket under one cork, so that a turn costs one write call. Usually the kernel takes it
- * all at once; then the buffer is used again and the leases are released. When it does not, the peer reads too slowly:
- * nothing more is written until the socket says that it is empty, so that what piles up is counted and in one place.
+ * Small parts are copied into one reusable buffer, and large leased parts are kept by reference in between. `flush`
+ * passes everything to the corked socket, so a tick costs one write call. Usually the kernel accepts all of it; the
+ * buffer is then reused and the leases are released. If it does not, the client is reading too slowly. Nothing more is
+ * written until the socket has drained, so that the backlog stays in one place and is counted.
  *
- * **Ownership** the buffer belongs to this object until a flush gets stuck, then to the socket, and a fresh one is taken.
+ * **Ownership:** the buffer belongs to this object until a flush gets stuck. It then belongs to the socket, and a new
+ * buffer is allocated.
  */
 import type { NetSocket } from "../io/Net.ts"
 import type { Lease } from "../io/Slabs.ts"
@@ -18,15 +19,15 @@ const BUFFER_BYTES_MAX = 64 * 1024
 const NO_BUFFER = new Uint8Array(0)
 
 export class Output {
-  /** Staged, held for order, or in the air: all that the peer has not taken. */
+  /** All response bytes that the kernel has not accepted yet: staged, held for ordering, or buffered in the socket. */
   bytes = 0
-  /** True while the socket holds bytes that the kernel has not taken. */
+  /** Whether the socket holds bytes that the kernel has not accepted. */
   isStuck = false
   private readonly socket: NetSocket
   private readonly stats: TrafficStats
   private readonly onDrained: () => void
   private buffer: Uint8Array = NO_BUFFER
-  /** `buffer[from, length)` is staged and not yet among `chunks`. */
+  /** `buffer[from, length)` is staged but not yet in `chunks`. */
   private from = 0
   private length = 0
   private chunks: Array<Uint8Array> = []
@@ -41,15 +42,14 @@ export class Output {
     this.onDrained = onDrained
   }
 
-  get hasStaged(): boolean {
-    return this.stagedBytes > 0
-  }
-
   get isEmpty(): boolean {
     return this.stagedBytes === 0 && !this.isStuck
   }
 
-  /** Counts bytes that wait elsewhere for their turn, or with a negative number, that they do so no more. */
+  /**
+   * Adds `bytes`, which may be negative, to the count of pending output. The connection uses it for responses that are
+   * held for ordering.
+   */
   hold(bytes: number): void {
     this.bytes += bytes
     this.stats.outputBytes += bytes
@@ -73,7 +73,7 @@ export class Output {
     else releaseAll(leases)
   }
 
-  /** Writes all that is staged, unless the socket still holds an earlier part. */
+  /** Writes everything that is staged, unless the socket still holds earlier bytes. */
   flush(): void {
     const bytes = this.stagedBytes
     if (bytes === 0 || this.isStuck) return
@@ -102,8 +102,9 @@ export class Output {
   }
 
   /**
-   * Drops what has not been given to the socket. What has been, it may still be reading (see `socketClosed`), but it counts
-   * no more: the end of the socket is a turn away, and until then whoever looks for bytes to shed would look at the next one.
+   * Drops the staged output. The socket may still be reading bytes that were already passed to it (see `socketClosed`),
+   * but they stop counting now. The socket closes only in a later tick, and until then load shedding would otherwise
+   * close another connection for the same bytes.
    */
   drop(): void {
     const leases = this.stagedLeases
@@ -116,7 +117,7 @@ export class Output {
     releaseAll(leases)
   }
 
-  /** The socket is gone and reads nothing more. */
+  /** Releases the bytes that were passed to the socket, which no longer reads them. */
   socketClosed(): void {
     const leases = this.airLeases
     this.hold(-this.airBytes)
@@ -143,11 +144,11 @@ export class Output {
     this.length += bytes
   }
 
-  /** False when `bytes` are too many for the buffer. */
+  /** Makes space for `bytes` in the buffer. Returns false if they are too large for it. */
   private makeRoom(bytes: number): boolean {
     const wanted = this.length - this.from + bytes
     if (wanted > BUFFER_BYTES_MAX && bytes > BUFFER_BYTES_MAX / 4) return false
-    // What is among the chunks already is a view of the old buffer and stays there.
+    // Bytes that are already in `chunks` are views of the old buffer and stay there.
     const kept = wanted <= BUFFER_BYTES_MAX && this.from === 0
     if (!kept) this.pushSmall()
     let size = Math.max(BUFFER_BYTES_MIN, this.buffer.length)

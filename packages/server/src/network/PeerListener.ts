@@ -1,6 +1,6 @@
 /**
- * Whose TLS settings the peer port has. It carries the traffic of both Kafka's controller listener and its inter-broker listener, so it
- * takes the settings of the one that is at least as strict as the other.
+ * Chooses the listener whose TLS settings the peer port uses. The peer port carries the traffic of both Kafka's
+ * controller listener and its inter-broker listener, so it uses whichever is at least as strict as the other.
  */
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import type { StoreValues } from "../config/LiveStores.ts"
@@ -8,7 +8,7 @@ import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { CertificateRefused, type TlsFiles } from "../io/TlsServer.ts"
 import { storeReader } from "./Stores.ts"
 
-/** An undefined list restricts nothing. */
+/** Whether `list` is a subset of `allowed`. An undefined list allows everything. */
 const isWithin = (list: ReadonlyArray<string> | undefined, allowed: ReadonlyArray<string> | undefined): boolean =>
   allowed === undefined || (list?.every((item) => allowed.includes(item)) ?? false)
 
@@ -18,7 +18,10 @@ const ACCEPTED: ReadonlyArray<readonly [key: string, of: (files: TlsFiles) => Re
   ["ssl.cipher.suites", ({ ciphers }) => ciphers?.split(":")]
 ]
 
-/** The first of `candidates` that accepts nothing that one of `listeners` rejects. Throws `CertificateRefused` if there is none. */
+/**
+ * Returns the first candidate that is at least as strict as all `listeners`. Throws `CertificateRefused` if there is
+ * none.
+ */
 export const strictestListener = (
   config: NodeConfigShape,
   values: StoreValues,

@@ -1,6 +1,7 @@
 /**
- * TLS between the nodes of a cluster (`security.inter.broker.protocol=SSL`): both ends show a certificate of the same authorities. What the
- * nodes say to each other is the same as without; who is who is proven by the cluster's secret in either case.
+ * TLS between the nodes of a cluster (`security.inter.broker.protocol=SSL`). Both ends present a certificate from the
+ * same CAs. The peer protocol is the same with and without TLS, and in both cases the cluster secret authenticates the
+ * nodes.
  */
 import { Effect, Layer } from "effect"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
@@ -13,9 +14,12 @@ export const peersUseTls = ({ broker }: NodeConfigShape): boolean =>
   broker.text("security.inter.broker.protocol")?.endsWith("SSL") === true
 
 const NO_AUTHORITY =
-  "nodes that speak TLS to each other need to know whose certificates to take: give ssl.truststore.location."
+  "TLS between nodes needs a trust store to verify their certificates. Set ssl.truststore.location."
 
-/** For what opens and accepts connections between nodes, and nothing else. */
+/**
+ * Adds TLS to listening and connecting. Provide this layer only to the code that opens and accepts connections between
+ * nodes.
+ */
 export const layerPeerSecurity = (config: NodeConfigShape): Layer.Layer<never, CertificateRefused> =>
   Layer.unwrap(
     Effect.gen(function* () {

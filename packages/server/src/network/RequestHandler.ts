@@ -1,15 +1,15 @@
 /**
- * The port up from the network floor: what a connection hands to the floor that answers Kafka requests.
+ * The interface between the network layer and the layer that handles Kafka requests.
  *
- * The listener decodes frames in the order of the wire and calls `handle` for each, synchronously, one after the other. The
- * handler may answer at once or later, in any order, from any callback; answers leave in the order of the requests.
+ * The listener decodes frames in wire order and calls `handle` for each, synchronously. The handler may respond
+ * immediately or later, in any order, from any callback. Responses are sent in request order.
  *
- * **Bytes** `request.bytes` from `start` to `end` is the body, in place in a receive slab that the listener owns. It is
- * valid until `handle` returns, or until the `release` that pairs the last `retain`. After that the slab is reused: nothing
- * may keep a view of it.
+ * **Memory:** `request.bytes` from `start` to `end` is the body, in a receive slab that the listener owns. It is valid
+ * until `handle` returns, or until the `release` that matches the last `retain`. The slab is then reused, so no view of
+ * it may be kept.
  *
- * Deliberately absent: Effect per request, decoding of bodies, versions that are not served (the handler decides whether an
- * unknown key or version is answered or closes the connection).
+ * This layer deliberately runs no Effect per request, does not decode bodies, and does not check versions. The handler
+ * decides whether an unknown key or version gets a response or closes the connection.
  */
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Context } from "effect"
@@ -17,90 +17,105 @@ import type { Lease } from "../io/Slabs.ts"
 
 export type { Lease } from "../io/Slabs.ts"
 
-/** One client's TCP connection, as a handler may see it. */
+/** A client's TCP connection, as handlers see it. */
 export interface Connection {
-  /** Unique for the life of the listener, counted from 1. */
+  /** Unique for the lifetime of the listener, starting at 1. */
   readonly id: number
-  /** Numeric address of the peer, without port: `127.0.0.1`. */
+  /** The client's numeric address without the port, such as `127.0.0.1`. */
   readonly remoteAddress: string
   readonly remotePort: number
-  /** Who has authenticated on it; whoever connects where nobody has to is `anonymous`. Changes with a new login only. */
+  /**
+   * The authenticated principal, or `anonymous` on a listener without authentication. Only authentication changes it.
+   */
   readonly principal: Principal
-  /** The peer's address as rules about hosts see it: an IPv4 address without `::ffff:`. */
+  /** The client's address in the form that ACL hosts are matched against: an IPv4 address has no `::ffff:` prefix. */
   readonly host: string
-  /** Name of the listener that it came by. */
+  /** The name of the listener that accepted the connection. */
   readonly listener: string
-  /** False from the moment of EOF, error or `close`. Answers to a closed connection are dropped, their leases released. */
+  /**
+   * False after EOF, an error or `close`. Responses to a closed connection are dropped and their leases are released.
+   */
   readonly isOpen: boolean
-  /** No further request is handled until `unmute`; those that were handed out are answered as usual. Twice is once. */
+  /**
+   * Stops handling new requests until `unmute`. Requests in progress complete as usual. Repeated calls have no further
+   * effect.
+   */
   readonly mute: () => void
   readonly unmute: () => void
-  /** As `mute`, for a request whose successors must not be handled before it has taken effect. One at a time. */
+  /**
+   * Like `mute`, for a request that must take effect before later requests are handled. `letGo` ends the hold. Only one
+   * request at a time may hold a connection.
+   */
   readonly hold: () => void
   readonly letGo: () => void
-  /** Ends the connection at once; what was not yet written is lost. The reason is logged (rate-limited) when it is not null. */
+  /**
+   * Closes the connection immediately and discards unwritten responses. A non-null reason is logged, with rate
+   * limiting.
+   */
   readonly close: (reason: string | null) => void
-  /** Reads no further request; closes when all requests so far are answered and the answers have left. */
+  /** Stops reading requests, and closes the connection once all pending responses have been sent. */
   readonly closeWhenAnswered: (reason: string | null) => void
 }
 
-/** One request. Exactly one of `respond`, `respondNothing` and `close` ends it. */
+/** One request. It must be ended by exactly one call of `respond`, `respondNothing` or `close`. */
 export interface Request {
   readonly connection: Connection
   readonly apiKey: number
   readonly apiVersion: number
   readonly correlationId: number
   readonly clientId: string | null
-  /** The memory that holds the frame; see the module's note on how long. */
+  /** The memory that holds the frame. See the module comment for its lifetime. */
   readonly bytes: Uint8Array
-  /** Where the body starts: after the header and, for a flexible version that we know, its tag buffer. */
+  /** The start of the body: after the header and, in a known flexible version, the header's tagged fields. */
   readonly start: number
-  /** Exclusive end of the frame. */
+  /** The exclusive end of the frame. */
   readonly end: number
-  /** `monotonicMicros()` of io/Turn when the bytes that completed the frame came; one reading for all frames of a read. */
+  /** The `monotonicMicros()` at which the frame's last bytes arrived. All frames of one read have the same value. */
   readonly receivedAtMicros: number
-  /** For how long the event loop had stood still before that: the request may have waited so long to be read. */
+  /** How long the event loop was stalled before the read. The request may have waited that long in the socket. */
   stalledMicros: number
-  /** Keeps the frame's bytes beyond the return of `handle`. Each needs its own `release`. */
+  /** Keeps the frame's bytes valid after `handle` returns. Each call needs a matching `release`. */
   retain(): void
   release(): void
   /**
-   * Answers with a whole frame, length prefix included, in one or more parts.
+   * Sends the response: a whole frame, including its length prefix, in one or more parts.
    *
-   * **Ownership** without `leases` every part is copied before this returns: the caller may reuse its memory at once. With
-   * `leases` (an empty list too) parts of `REFERENCED_BYTES_MIN` and more are written from where they lie and must stay
-   * unchanged until the leases are released, for ever when there are none; smaller parts are copied before this returns.
-   * **Leases** each released exactly once: when the kernel has the bytes, or when the connection is gone.
+   * **Ownership:** without `leases`, every part is copied before this returns, so the caller may reuse its memory
+   * immediately. With `leases` (even an empty list), parts of at least `REFERENCED_BYTES_MIN` bytes are written without
+   * copying. They must stay unchanged until the leases are released, or forever if the list is empty. Smaller parts are
+   * still copied.
+   *
+   * **Leases:** each lease is released exactly once, when the kernel has accepted the bytes or the connection has
+   * closed.
    */
   respond(parts: ReadonlyArray<Uint8Array>, leases?: ReadonlyArray<Lease>): void
-  /** Whether its answer is the next to leave, by a plain socket that has nothing waiting. */
+  /** Whether this request's response is next in order, on a plain socket with no pending output. */
   readonly maySendAhead?: boolean
   /**
-   * If so, `send` writes the next bytes of the answer to the socket's descriptor and says how many were taken; otherwise 0 were.
-   * `respond` must follow in the same callback, with the rest.
+   * If `maySendAhead` is true, calls `send` to write the next bytes of the response directly to the socket's
+   * descriptor. Returns the number of bytes written, or 0 if `send` was not called. The caller must pass the rest to
+   * `respond` in the same callback.
    */
   sendAhead?(send: (socket: number) => number): number
-  /** The request has no answer (Produce with acks=0): the next one's may leave. */
+  /** Ends a request that has no response (Produce with acks=0), so that the next response can be sent. */
   respondNothing(): void
-  /** Closes the connection, as Kafka does for what cannot be answered. */
+  /** Closes the connection, as Kafka does for a request that it cannot respond to. */
   close(reason: string): void
 }
 
-/** Parts of an answer from this size on are not copied when their memory is leased. */
+/** Leased response parts of at least this size are not copied. */
 export const REFERENCED_BYTES_MIN = 4096
 
 export class RequestHandler extends Context.Service<
   RequestHandler,
   {
-    /**
-     * Called for each request, in the order of the connection. Must not block. What it throws closes that connection only.
-     */
+    /** Called for each request, in connection order. Must not block. An exception closes only that connection. */
     readonly handle: (request: Request) => void
-    /** Called once for each connection that was opened, when it is gone: drop state kept for it, complete its waiters. */
+    /** Called once per connection after it has closed. Drop its state and complete its waiters. */
     readonly closed: (connection: Connection) => void
     /**
-     * Whether a connection that has come may be served. False: it is kept unread until `close` is called, so that its peer
-     * does not come again at once. Absent: all may.
+     * Whether a new connection may be served. If not, it stays open and unread until `close` is called, so that the
+     * client does not reconnect immediately. If this function is absent, all connections are served.
      */
     readonly admit?: (remoteAddress: string, close: () => void) => boolean
   }

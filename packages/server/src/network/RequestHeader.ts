@@ -1,10 +1,10 @@
 /**
- * The header of a request, read in place.
+ * Parses a request header in place.
  *
- * On the wire: apiKey i16, apiVersion i16, correlationId i32, clientId nullable string with an i16 length (never compact),
- * then, for versions known to be flexible, a tag section that is skipped. For a key or version that is not known nothing
- * after the client id is looked at: what becomes of such a request is the handler's decision (ApiVersions of a newer client
- * must be answered although its body cannot be read).
+ * The wire format is apiKey i16, apiVersion i16, correlationId i32, and clientId as a nullable string with an i16
+ * length (never compact). Known flexible versions add tagged fields, which are skipped. For an unknown key or version,
+ * parsing stops after the client id and the handler decides what to do. For example, an ApiVersions request from a
+ * newer client needs a response although its body cannot be parsed.
  */
 import { readUnsignedVarint } from "@chronik-effect/core/base/Varint.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
@@ -12,7 +12,7 @@ import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_S
 
 const KEYS = 128
 const NEVER = 0x7fff
-/** Per key: first and last version that is decoded, and the first one with a tag section in its header. */
+/** By API key: the first and last supported version, and the first version with tagged fields in its header. */
 const firstVersion = new Int16Array(KEYS).fill(NEVER)
 const lastVersion = new Int16Array(KEYS).fill(-1)
 const flexibleFrom = new Int16Array(KEYS).fill(NEVER)
@@ -33,8 +33,8 @@ const hasTags = (key: number, version: number): boolean =>
   version <= lastVersion[key]!
 
 /**
- * Reads headers of one connection into its own fields: a client sends the same client id with each request, so the string
- * of the last one is used again while the bytes are equal.
+ * Parses the headers of one connection into its own fields. A client sends the same client id with every request, so
+ * the previous string is reused if the bytes are equal.
  */
 export class RequestHeader {
   apiKey = 0
@@ -45,7 +45,7 @@ export class RequestHeader {
   private clientIdBytes: Uint8Array = new Uint8Array(0)
   private clientIdText = ""
 
-  /** Returns what is wrong with the header, or undefined when it was read. */
+  /** Parses a header. Returns an error message, or undefined on success. */
   read(bytes: Uint8Array, start: number, end: number): string | undefined {
     if (end - start < 10) return `its ${end - start} bytes are too few for a request header`
     this.apiKey = int16(bytes, start)
@@ -54,7 +54,7 @@ export class RequestHeader {
       (bytes[start + 4]! << 24) | (bytes[start + 5]! << 16) | (bytes[start + 6]! << 8) | bytes[start + 7]!
     const length = int16(bytes, start + 8)
     let pos = start + 10
-    if (length < -1 || length > end - pos) return `its client id claims ${length} bytes`
+    if (length < -1 || length > end - pos) return `its client id has an invalid length of ${length} bytes`
     if (length === -1) this.clientId = null
     else {
       this.readClientId(bytes, pos, length)
@@ -68,7 +68,7 @@ export class RequestHeader {
     return undefined
   }
 
-  /** What follows the oldest form of a handshake has no header: the frame is one token of the login. */
+  /** Sets the fields for a frame that is a raw SASL token. Such frames follow a v0 SaslHandshake and have no header. */
   bareToken(start: number): undefined {
     this.apiKey = SaslAuthenticateApi.key
     this.apiVersion = -1
@@ -93,9 +93,9 @@ function int16(bytes: Uint8Array, pos: number): number {
   return ((bytes[pos]! << 24) >> 16) | bytes[pos + 1]!
 }
 
-/** Position after the tag section, or -1 when it does not end before `end`. */
+/** Returns the position after the tagged fields, or -1 if they do not end before `end`. */
 function afterTags(bytes: Uint8Array, pos: number, end: number): number {
-  // Every client sends the empty section.
+  // Fast path: clients send no tagged fields in the header.
   if (pos < end && bytes[pos] === 0) return pos + 1
   const cursor = { bytes, pos, end }
   const count = readUnsignedVarint(cursor)

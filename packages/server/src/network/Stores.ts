@@ -1,4 +1,6 @@
-/** Turns the `ssl.*` settings of one listener into what Node's TLS takes. The files are read again when they change. */
+/**
+ * Converts the `ssl.*` settings of one listener into options for Node's TLS. The files are read again when they change.
+ */
 import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { authoritiesFrom, keysFromJava, keysFromPkcs12, storeFormat } from "@chronik-effect/core/config/KeyStores.ts"
 import { listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
@@ -10,21 +12,21 @@ import { anchorsOf, identityOf, isValidNow, namesOf, WRONG_PASSWORD } from "../i
 import { reasonOf } from "../io/Thrown.ts"
 import { CertificateRefused, type TlsFiles } from "../io/TlsServer.ts"
 
-const GIVE_PASSWORD = "Give that of a PEM key as ssl.key.password, that of a store as ssl.keystore.password."
+const GIVE_PASSWORD = "Set ssl.key.password for a PEM key, or ssl.keystore.password for a key store."
 const CHECK_TRUST_STORE = "Check ssl.truststore.location and ssl.truststore.password."
 
 const refuse = (reason: string, remedy?: string) =>
   new CertificateRefused({ reason, ...(remedy === undefined ? {} : { remedy }) })
 
-/** PEM that is written into a setting, or a file. */
+/** A source of keys or certificates: inline PEM in a setting, or a file. */
 interface Source {
-  /** The key or the path, for messages. */
+  /** The config key or the file path, for messages. */
   readonly name: string
-  /** The same object until the content changes. */
+  /** Returns the content. It is the same object until the content changes. */
   readonly bytes: () => Buffer
 }
 
-/** A listener's own file wins over the node's inline PEM. */
+/** Returns the configured source. A listener's own file takes precedence over the node's inline PEM. */
 const sourceOf = (
   view: BrokerConfig,
   inline: string,
@@ -32,7 +34,7 @@ const sourceOf = (
   file = view.text(location)
 ): Source | undefined => {
   if (view.dynamicOwn.get(location) && view.dynamicOwn.get(inline)) {
-    throw refuse(`its listener has both ${inline} and ${location}.`, "Remove one of them.")
+    throw refuse(`the listener has both ${inline} and ${location}.`, "Remove one of them.")
   }
   const text = view.dynamicOwn.get(location) && !view.dynamicOwn.has(inline) ? undefined : view.text(inline)
   if (!text) return file ? { name: file, bytes: bytesOfFile(file) } : undefined
@@ -46,7 +48,7 @@ const readIdentity = (view: BrokerConfig, chain: Source, key: Source) => {
   const [storePassword, keyPassword] = [view.text("ssl.keystore.password"), view.text("ssl.key.password")]
   const bytes = chain.bytes()
   const format = storeFormat(bytes)
-  if (format === undefined) throw refuse(`${chain.name} holds no PEM, PKCS12 or JKS.`)
+  if (format === undefined) throw refuse(`${chain.name} is not a PEM, PKCS12 or JKS file.`)
   try {
     if (format === "PEM") return identityOf(String(bytes), String(key.bytes()), keyPassword || storePassword || "")
     const store = readJavaStore(format, bytes, storePassword || (format === "PKCS12" && keyPassword) || "")
@@ -73,7 +75,10 @@ const readAnchors = (view: BrokerConfig, source: Source): string => {
   }
 }
 
-/** Java's name of a suite as OpenSSL's: `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` → `ECDHE-RSA-AES128-GCM-SHA256`. */
+/**
+ * Converts a cipher suite's Java name to its OpenSSL name: `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` →
+ * `ECDHE-RSA-AES128-GCM-SHA256`.
+ */
 const suiteName = (name: string): string =>
   name.includes("_WITH_")
     ? name
@@ -89,10 +94,10 @@ const protocolsOf = (view: BrokerConfig): TlsFiles => {
   const listed = view.list("ssl.enabled.protocols")
   const has = (version: string) => listed.length === 0 || listed.includes(version)
   const suites = view.list("ssl.cipher.suites").map(suiteName)
-  // If no suite of TLS 1.3 is listed, OpenSSL would use its default suites with that version.
+  // Disable TLS 1.3 if none of its suites is listed. OpenSSL would otherwise use its default suites for that version.
   const has13 = has("TLSv1.3") && (suites.length === 0 || suites.some((name) => name.startsWith("TLS_")))
   if (!has13 && !has("TLSv1.2")) {
-    throw refuse("ssl.cipher.suites has no suite of TLS 1.3.", "Add TLS_AES_256_GCM_SHA384, or enable TLSv1.2.")
+    throw refuse("ssl.cipher.suites has no TLS 1.3 suite.", "Add TLS_AES_256_GCM_SHA384, or enable TLSv1.2.")
   }
   return {
     minVersion: has("TLSv1.2") ? "TLSv1.2" : "TLSv1.3",
@@ -104,7 +109,10 @@ const protocolsOf = (view: BrokerConfig): TlsFiles => {
 const viewOf = ({ broker }: NodeConfigShape, listener: string, live: StoreValues): BrokerConfig =>
   listenerView(new BrokerConfig(broker.profile, new Map([...broker.staticValues, ...live])), listener)
 
-/** `listener` is empty for the settings without a prefix. This function and its result throw if the stores cannot be used. */
+/**
+ * Returns a function that reads a listener's stores. An empty `listener` selects the settings without a prefix. Both
+ * this function and the returned function throw if the stores are unusable.
+ */
 export const storeReader = (config: NodeConfigShape, listener: string, live: StoreValues): (() => TlsFiles) => {
   const view = viewOf(config, listener, live)
   const keyFile = view.dynamicOwn.has("ssl.keystore.location") ? undefined : config.tlsKeyFile
@@ -116,7 +124,7 @@ export const storeReader = (config: NodeConfigShape, listener: string, live: Sto
     if (chain === undefined || key === undefined) {
       const own = listener === "" ? "" : ` or ${listenerKey(listener, "ssl.keystore.location")}`
       throw refuse(
-        `none is given. Name its file with --tls-cert${own}; "chronik-effect cert dev" makes one to try out.`
+        `no certificate is configured. Set its file with --tls-cert${own}. "chronik-effect cert dev" creates a ` + "certificate for testing."
       )
     }
     const from = [chain, key, trusted].map((source) => source?.bytes())
@@ -130,19 +138,19 @@ export const storeReader = (config: NodeConfigShape, listener: string, live: Sto
 /** Throws if a certificate that is expired, or not yet valid, would replace a valid one. */
 export const checkValidity = (current: TlsFiles, next: TlsFiles): void => {
   if (!isValidNow(next.cert!) && isValidNow(current.cert!)) {
-    throw refuse("the new certificate is expired or not valid yet.", "Give one that is valid now.")
+    throw refuse("the new certificate is expired or not valid yet.", "Use a certificate that is currently valid.")
   }
 }
 
-/** Checks stores that are set at run time. The checks of names are Kafka's. */
+/** Validates stores that are changed at run time. The checks of subject and alternative names match Kafka's. */
 export const checkChange = (view: BrokerConfig, current: TlsFiles, next: TlsFiles): void => {
   if (current.ca !== undefined && next.ca === undefined) {
-    throw refuse("without a trust store the listener would trust the public authorities.", "Set another trust store.")
+    throw refuse("without a trust store the listener would trust the public CAs.", "Set another trust store.")
   }
   const [before, after] = [namesOf(current.cert!), namesOf(next.cert!)]
   if (before.subject !== after.subject && !view.boolean("ssl.allow.dn.changes")) {
     throw refuse(
-      "the new certificate has another subject.",
+      "the new certificate has a different subject.",
       "To allow that, start the node with ssl.allow.dn.changes=true."
     )
   }

@@ -1,39 +1,46 @@
 /**
- * What the connections of a listener share: the memory they receive into, the limits, the counters, and who must wait.
+ * The state that all client connections share: receive memory, limits, counters, and the queue of paused connections.
  *
- * Two things are bounded for the node as a whole. **Received bytes** (frames being assembled or still needed by handlers):
- * past the limit every connection stops reading, and they resume in the order in which they were stopped, as many at a
- * time as there is room for. If it is half-sent frames that fill the memory, nobody but their senders can free it: then the
- * one that began first goes on alone. **Undrained answers**: past the limit the connections whose peer has not read for
- * the longest time are closed.
+ * Two things are limited for the node as a whole:
+ * - **Received bytes,** in frames that are being assembled or that handlers still use. Over the limit, every connection
+ *   stops reading. Connections resume in the order in which they were paused, as many at a time as fit. If incomplete
+ *   frames fill the memory, only their senders can free it, so the connection with the oldest incomplete frame
+ *   continues alone. That connection is called *privileged*.
+ * - **Unsent responses.** Over the limit, the connections whose clients have not read for the longest time are closed.
  *
- * It deliberately has no clock: `sweep` is called at a steady period by the listener's fiber, and idleness is counted in
- * sweeps without activity.
+ * This module deliberately has no clock. The listener's fiber calls `sweep` at a fixed period, and idleness is measured
+ * in sweeps.
  */
 import { SLAB_BYTES, Slabs } from "../io/Slabs.ts"
 import { Turn } from "../io/Turn.ts"
 import { Recorder } from "../observe/Recorder.ts"
 
 export interface TrafficLimits {
-  /** `socket.request.max.bytes`: a longer frame closes its connection. */
+  /** `socket.request.max.bytes`. A larger frame closes its connection. */
   readonly requestBytesMax: number
-  /** `sasl.server.max.receive.size`: the same for who has not logged in yet. */
+  /** `sasl.server.max.receive.size`: the frame size limit before authentication. */
   readonly strangerBytesMax: number
-  /** Requests of one connection that are not yet answered; further ones stay unread. */
+  /** The maximum number of pending requests per connection. Further requests stay unread. */
   readonly requestsInFlightMax: number
-  /** Received bytes in memory, all connections together. */
+  /** The maximum received bytes in memory, for all connections together. */
   readonly inFlightBytesMax: number
-  /** Answers of one connection that its peer has not taken; past it no further request is read. */
+  /** The maximum unsent response bytes per connection. Above it, no more requests are read. */
   readonly outputBytesMax: number
-  /** The same for all connections together; past it the longest-stuck are closed. */
+  /**
+   * The maximum unsent response bytes of all connections. Above it, the connections that have been stuck longest are
+   * closed.
+   */
   readonly outputBytesTotalMax: number
-  /** Sweeps without activity after which an idle connection is closed. */
+  /** The number of sweeps without activity after which a connection is closed. */
   readonly idleSweepsMax: number
-  /** Sweeps after which a peer is given up that others wait for, or that does not close its half. */
+  /**
+   * The number of sweeps after which a client is disconnected if it blocks other connections or does not complete a
+   * close.
+   */
   readonly stuckSweepsMax: number
 }
 
-/** Plain counters. The first group are levels, the others only grow. */
+/** Traffic statistics. The first group are gauges, and the rest are counters. */
 export class TrafficStats {
   connectionsOpen = 0
   connectionsPaused = 0
@@ -50,13 +57,13 @@ export class TrafficStats {
   closedFailed = 0
 }
 
-/** A connection as the node-wide rules see it. */
+/** The part of a connection that the node-wide limits use. */
 export interface Participant {
-  /** False while it is muted: then nobody may wait for what it would read. */
+  /** False while the connection is muted or held. Other connections must not wait for its input then. */
   readonly mayRead: boolean
-  /** Called while the node is over its limit: read no more. */
+  /** Stops reading, because the node is over its limit. */
   halt(): void
-  /** Called once it may read again. It may be halted anew before it has read anything. */
+  /** Resumes reading. The connection may be halted again before it has read anything. */
   resume(): void
   shed(reason: string): void
 }
@@ -66,16 +73,16 @@ export class Traffic {
   readonly turn = new Turn()
   readonly stats = new TrafficStats()
   readonly limits: TrafficLimits
-  /** Logs a warning unless the kind had too many of late. */
+  /** Logs a warning, rate-limited by kind. */
   readonly warn: (kind: string, message: string) => void
   readonly recorder: Recorder
   readonly participants: Set<Participant> = new Set()
-  /** Those whose output waits for their peer, the longest waiting first. */
+  /** The connections whose clients are not reading their responses, longest waiting first. */
   readonly stuck: Set<Participant> = new Set()
-  /** Those with a large frame half received, the oldest first, and the memory they hold for it. */
+  /** The connections with a large incomplete frame, oldest first, and the memory that each frame holds. */
   private readonly assembling: Map<Participant, number> = new Map()
   private assemblingBytes = 0
-  /** Those that stopped because of the node's limit, in that order. */
+  /** The connections that were paused by the node's limit, in the order in which they were paused. */
   private readonly waiting: Set<Participant> = new Set()
   private overLimit = false
   private resuming = false
@@ -90,12 +97,12 @@ export class Traffic {
     }
   }
 
-  /** The config that a limit of frames comes from. */
+  /** Returns the name of the config that sets this frame size limit. */
   limitName(bytes: number): string {
     return bytes === this.limits.requestBytesMax ? "socket.request.max.bytes" : "sasl.server.max.receive.size"
   }
 
-  /** Whether `participant` must not read now because of the node's limit. A true answer puts it into the queue. */
+  /** Whether the node's limit requires `participant` to stop reading. If so, it is added to the queue. */
   mustWait(participant: Participant): boolean {
     if (!this.overLimit) {
       if (this.handledBytes <= this.limits.inFlightBytesMax) return this.mustWaitToAssemble(participant)
@@ -113,8 +120,8 @@ export class Traffic {
   }
 
   /**
-   * Half-received frames have a limit of their own, and past it only those wait that receive one: a peer that sends half a
-   * frame and stops must not keep the others from sending whole ones.
+   * Applies the separate limit on incomplete frames. It pauses only connections that are receiving such a frame, so a
+   * client that stops in the middle of a frame cannot block clients that send complete frames.
    */
   private mustWaitToAssemble(participant: Participant): boolean {
     if (this.assemblingBytes <= this.limits.inFlightBytesMax || !this.assembling.has(participant)) return false
@@ -124,12 +131,15 @@ export class Traffic {
     return true
   }
 
-  /** Half-received frames hold little: a claim of ordinary size may have its memory at once, which saves copies later. */
+  /**
+   * Whether incomplete frames hold so little memory that a frame of ordinary size may be allocated in full up front,
+   * which saves copies.
+   */
   get mayTrustClaims(): boolean {
     return this.assemblingBytes < this.limits.inFlightBytesMax / 4
   }
 
-  /** Receive memory of whole frames. */
+  /** The receive memory that complete frames use. */
   private get handledBytes(): number {
     return this.slabs.bytesInUse - this.assemblingBytes
   }
@@ -138,7 +148,7 @@ export class Traffic {
     return participant === this.privileged
   }
 
-  /** `bytes` of memory are held for a half-received frame; 0 when it is complete. */
+  /** Records that a connection holds `bytes` of memory for an incomplete frame. Pass 0 when the frame is complete. */
   assembles(participant: Participant, bytes: number): void {
     this.assemblingBytes += bytes - (this.assembling.get(participant) ?? 0)
     if (bytes > 0) this.assembling.set(participant, bytes)
@@ -148,7 +158,7 @@ export class Traffic {
     }
   }
 
-  /** The connection is gone: whatever waited for it goes on. */
+  /** Removes a closed connection, and resumes the connections that were waiting for it. */
   forget(participant: Participant): void {
     this.participants.delete(participant)
     this.stuck.delete(participant)
@@ -156,12 +166,15 @@ export class Traffic {
     this.assembles(participant, 0)
   }
 
-  /** Called when output got stuck: keeps the node's undrained bytes under their limit. */
+  /**
+   * Closes stuck connections until the node's unsent bytes are within the limit. Called when a connection's output gets
+   * stuck.
+   */
   shedStuck(): void {
     for (const participant of this.stuck) {
       if (this.stats.outputBytes <= this.limits.outputBytesTotalMax) return
       this.stats.closedStuck++
-      participant.shed("its peer does not read and the node's limit of undrained answers is reached")
+      participant.shed("the client is not reading its responses, and the node has reached its limit on unsent responses")
     }
   }
 
@@ -176,7 +189,7 @@ export class Traffic {
 
   private resumeWaiting(): void {
     const { inFlightBytesMax } = this.limits
-    // A quarter of room first, so that the limit does not stop and start everybody at each frame.
+    // Wait until a quarter of the limit is free, so that the connections are not paused and resumed for every frame.
     if (this.overLimit && this.handledBytes > inFlightBytesMax * 0.75) {
       this.choosePrivileged()
       return
@@ -185,7 +198,7 @@ export class Traffic {
     const crowded = this.assemblingBytes > inFlightBytesMax * 0.75
     if (crowded) this.choosePrivileged()
     else this.privileged = undefined
-    // Each may fill a slab before the limit is looked at again.
+    // Each resumed connection may fill a slab before the limit is checked again.
     let room = Math.max(1, Math.floor((inFlightBytesMax - this.handledBytes) / SLAB_BYTES))
     for (const participant of this.waiting) {
       if (crowded && this.assembling.has(participant)) continue
@@ -199,7 +212,7 @@ export class Traffic {
     }
   }
 
-  /** It is muted: whoever waited for it waits for the next one. */
+  /** Passes the privilege to the next connection if the privileged connection is muted or held. */
   yields(participant: Participant): void {
     if (participant !== this.privileged) return
     this.privileged = undefined

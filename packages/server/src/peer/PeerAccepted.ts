@@ -1,7 +1,8 @@
 /**
- * One connection that a peer opened to this node: handshake, then its messages, until it ends.
+ * An inbound connection from a peer: runs the handshake, then delivers the peer's messages.
  *
- * Nothing is answered here but the handshake and pings, unless the connection is a tunnel. Bytes that are no message end the connection and nothing else.
+ * Unless the connection is a tunnel, this side sends only handshake messages and pongs. Invalid bytes close only this
+ * connection.
  */
 import { type ConnectionKind, encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { NetSocket } from "../io/Net.ts"
@@ -11,11 +12,11 @@ import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "./PeerFrames.
 import type { PeerIdentity, TunnelService } from "./Peers.ts"
 
 export interface AcceptedEvents {
-  /** Why this peer is not taken, though it has proved that it belongs here. */
+  /** Returns a reason to reject a peer even though it has authenticated, or undefined. */
   readonly refuses: (peer: PeerIdentity) => string | undefined
   readonly opened: (peer: PeerIdentity, kind: LinkKind) => void
   readonly tunnel: TunnelService
-  /** One message. May throw: the connection then ends with that reason. */
+  /** Delivers one message. An exception closes the connection, with the error as the reason. */
   readonly message: (peer: number, kind: LinkKind, bytes: Uint8Array, start: number, end: number) => void
   readonly drained: () => void
   readonly closed: () => void
@@ -27,7 +28,7 @@ const PONG = frame(FrameType.Pong, [])
 export class PeerAccepted {
   peer: PeerIdentity | undefined
   kind: ConnectionKind = "calls"
-  /** Of the watch that ends silent connections: whether anything came since it last looked. */
+  /** Whether anything was received since the last idle check. */
   heard = true
   /** The service at this end of a tunnel. */
   #service: ClientSocket | undefined
@@ -65,14 +66,14 @@ export class PeerAccepted {
   }
 
   #read(count: number): boolean {
-    // Only an authenticated peer extends its time by sending.
+    // Only an authenticated peer can reset the idle timeout by sending.
     if (this.peer !== undefined) this.heard = true
     try {
       this.#frames.read(count)
     } catch (error) {
       const who = this.peer === undefined ? this.#socket.remoteAddress : `node ${this.peer.node}`
       this.#events.warn(
-        `The connection from ${who} was closed: what came does not speak the protocol of chronik-effect's nodes (${error instanceof Error ? error.message : error}).`
+        `Closed the connection from ${who}: it does not use the chronik-effect peer protocol ` + `(${error instanceof Error ? error.message : error}).`
       )
       this.#socket.destroy()
       return false
@@ -97,7 +98,7 @@ export class PeerAccepted {
     if (answer !== undefined) this.#socket.writeAll(frame(FrameType.Handshake, [encodeHandshake(answer)]))
     if (step._tag === "Refused") {
       this.#isRefused = true
-      this.#events.warn(`A connection from ${this.#socket.remoteAddress} was refused. ${step.sentence}`)
+      this.#events.warn(`Rejected a connection from ${this.#socket.remoteAddress}. ${step.sentence}`)
       this.#socket.endWriting()
     } else if (step._tag === "Done") {
       this.#frames.maxBytes = FRAME_BYTES_MAX
@@ -115,7 +116,7 @@ export class PeerAccepted {
     return sentence === undefined ? step : { _tag: "Refused", sentence, answer: { _tag: "Refused", sentence } }
   }
 
-  /** Connects a tunnel to its service, or says why not. */
+  /** Connects a tunnel to its service. Returns an error message if that is not possible. */
   #openService({ node }: PeerIdentity): string | undefined {
     const { kind } = this.#called
     if (kind === "calls" || kind === "replicas") return undefined

@@ -1,5 +1,6 @@
 /**
- * This node's side of the handshake, as caller and as called: what it claims, what it asks for, and why it refuses.
+ * Both sides of the peer handshake: the identity that a node presents, the proof of the cluster secret, and the reasons
+ * for a rejection.
  */
 import {
   type ConnectionKind,
@@ -15,15 +16,15 @@ import { keyedHash, nonce, sameHash } from "../io/Secret.ts"
 import type { PeerIdentity } from "./Peers.ts"
 
 export interface Credentials {
-  /** Read anew for each connection: a node learns its cluster while it runs. */
+  /** Called for each connection, because a node may learn its cluster id while it runs. */
   readonly identity: () => PeerIdentity
-  /** Undefined: peers that all listen on loopback need none. */
+  /** The cluster secret. It may be undefined if all peers listen on loopback. */
   readonly secret: Uint8Array | undefined
-  /** Also accepted while the cluster changes its secret, one node at a time. */
+  /** A second accepted secret, for changing the secret one node at a time. */
   readonly previousSecret?: Uint8Array | "none" | undefined
 }
 
-/** The secrets that this node accepts, the previous one first. Undefined stands for no secret. */
+/** Returns the secrets that this node accepts, the previous secret first. Undefined stands for no secret. */
 const secretsOf = ({ secret, previousSecret }: Credentials): ReadonlyArray<Uint8Array | undefined> =>
   previousSecret === undefined ? [secret] : [previousSecret === "none" ? undefined : previousSecret, secret]
 
@@ -36,7 +37,7 @@ const proofOf = (
   called: PeerClaims
 ) => (secret === undefined ? NO_PROOF : keyedHash(secret, proofInput(prover, caller, called)))
 
-/** The sentence for a proof that is not the right one. */
+/** Returns the error message for an invalid proof. */
 const secretsDiffer = (self: PeerIdentity, peer: PeerClaims, has: boolean, peerHas: boolean): string => {
   const [one, other] = [`node ${self.node}`, `node ${peer.node}`]
   if (has === peerHas) {
@@ -48,17 +49,20 @@ const secretsDiffer = (self: PeerIdentity, peer: PeerClaims, has: boolean, peerH
 export type Step =
   | { readonly _tag: "Answer"; readonly message: HandshakeMessage }
   | { readonly _tag: "Done"; readonly peer: PeerIdentity; readonly answer: HandshakeMessage | undefined }
-  /** `answer`: what the other side is told, unless the sentence is its own. */
+  /** `answer` is the message for the other side. It is undefined if the rejection came from that side. */
   | { readonly _tag: "Refused"; readonly sentence: string; readonly answer: HandshakeMessage | undefined }
 
 const refuse = (sentence: string): Step => ({ _tag: "Refused", sentence, answer: { _tag: "Refused", sentence } })
-/** This node may have learned its cluster since it made its claims, which fitted any. */
+/**
+ * Completes the handshake after checking the peer again. This node may have learned its cluster id since it sent claims
+ * that matched any cluster.
+ */
 const done = (credentials: Credentials, peer: PeerClaims, answer: HandshakeMessage | undefined): Step => {
   const sentence = misfit({ ...credentials.identity(), version: PEER_PROTOCOL_VERSION }, peer, undefined)
   return sentence === undefined ? { _tag: "Done", peer, answer } : refuse(sentence)
 }
 
-const OUT_OF_TURN = refuse("The handshake between the nodes came out of turn: is something else listening there?")
+const OUT_OF_TURN = refuse("Received an unexpected message during the peer handshake. Is another program using that port?")
 
 /** The side that opened the connection. */
 export class Caller {
@@ -79,7 +83,7 @@ export class Caller {
     return { _tag: "Hello", kind, to: this.#to, claims: this.#claims }
   }
 
-  /** Throws a `ProtocolError` on bytes that are no handshake. */
+  /** Processes a handshake message. Throws a `ProtocolError` if the bytes are not a handshake message. */
   receive(bytes: Uint8Array): Step {
     const message = decodeHandshake(bytes)
     const { secret } = this.#credentials
@@ -105,13 +109,13 @@ export class Caller {
   }
 }
 
-/** The side that was called. */
+/** The side that accepted the connection. */
 export class Called {
   readonly #credentials: Credentials
   readonly #self: PeerIdentity
   readonly #claims: PeerClaims
   #peer: PeerClaims | undefined
-  /** What the connection is for, once `Hello` has come. */
+  /** The purpose of the connection. Valid once `Hello` has arrived. */
   kind: ConnectionKind = "calls"
 
   constructor(credentials: Credentials) {
@@ -120,7 +124,7 @@ export class Called {
     this.#claims = { ...claimsWith(this.#self, nonce()), tunnels: true }
   }
 
-  /** Throws a `ProtocolError` on bytes that are no handshake. */
+  /** Processes a handshake message. Throws a `ProtocolError` if the bytes are not a handshake message. */
   receive(bytes: Uint8Array): Step {
     const message = decodeHandshake(bytes)
     const { secret } = this.#credentials

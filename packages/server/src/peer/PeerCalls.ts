@@ -1,8 +1,8 @@
 /**
- * `effect/rpc` over the connections between nodes: msgpack envelopes in frames of ours, in both directions one way.
+ * Runs `effect/rpc` over the connections between nodes. Each call is a one-way msgpack envelope in a peer frame.
  *
- * A call is done when it has been handed to the connection: what answers it is a message back. So no call waits for a peer, and
- * a broken connection leaves nothing behind.
+ * A call completes as soon as it is passed to the connection, and any response is a separate call in the other
+ * direction. No call waits for a peer, so a broken connection leaves no pending state.
  */
 
 import type { PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -13,14 +13,16 @@ import { RpcClient, type RpcMessage, RpcSerialization, RpcServer } from "effect/
 import { Packr } from "msgpackr/pack"
 
 const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
-/** Payloads are binary by their schema: msgpack would make base64 of the bytes in them. */
+/**
+ * Payloads use their schema's binary encoding, because the msgpack serialization would encode their bytes as base64.
+ */
 const payloadCodec = Effect.map(RpcSerialization.RpcSerialization, ({ codecFor }) => codecFor).pipe(
   Effect.provide(RpcSerialization.layerSchemaBinary())
 )
 
 type Envelope = readonly [tag: string, payload: Uint8Array]
 
-/** Where a call leaves: the connection to one peer. */
+/** Sends an encoded call on the connection to one peer. */
 export type Deliver = (bytes: Uint8Array) => void
 
 export interface Calls {
@@ -28,7 +30,7 @@ export interface Calls {
   readonly control: (message: PeerLanes["control"]) => void
 }
 
-/** The calls to one peer. */
+/** Creates the client for calls to one peer. */
 export const makeCalls = (deliver: Deliver): Effect.Effect<Calls, never, Scope.Scope> =>
   Effect.gen(function* () {
     const codecFor = yield* payloadCodec
@@ -60,7 +62,10 @@ export interface Received {
   readonly refused: (from: number, sentence: string) => void
 }
 
-/** Serves the calls of all peers. The result takes the bytes of one call; it throws a `ProtocolError` where they are none. */
+/**
+ * Serves the calls of all peers. Returns a function that takes the bytes of one call, and throws a `ProtocolError` if
+ * they are invalid.
+ */
 export const serveCalls = (
   received: Received
 ): Effect.Effect<(from: number, bytes: Uint8Array) => void, never, Scope.Scope> =>
@@ -86,7 +91,7 @@ export const serveCalls = (
     const handlers = PeerRpcs.toLayer({
       Raft: ({ message }, { client }) => Effect.sync(() => received.raft(client.id, message)),
       Control: ({ message }, { client }) => Effect.sync(() => received.control(client.id, message)),
-      Replicate: () => Effect.die("Replicate travels on a connection of its own")
+      Replicate: () => Effect.die("Replicate must use its own connection")
     })
     yield* RpcServer.make(PeerRpcs, {
       disableTracing: true,
@@ -113,7 +118,7 @@ const envelopeOf = (bytes: Uint8Array): Envelope => {
     value = undefined
   }
   if (!Array.isArray(value) || typeof value[0] !== "string" || !(value[1] instanceof Uint8Array)) {
-    throw new ProtocolError("a call between nodes is no msgpack envelope")
+    throw new ProtocolError("a call between nodes is not a msgpack envelope")
   }
   return [value[0], value[1]]
 }

@@ -1,25 +1,26 @@
 /**
- * What lies on the wire between nodes: int32 length, one byte that says what follows, then that.
+ * The framing between nodes: an int32 length, a type byte, and the payload.
  *
- * Outgoing frames of one turn are gathered and leave in one write.
+ * The outgoing frames of one event-loop tick are sent in a single write.
  *
- * **Ownership** an incoming frame is a view of the connection's memory, which the next read overwrites: who keeps a part of it, copies.
- * Fresh memory for each would make the runtime collect all its garbage several times a second under load.
+ * **Ownership:** an incoming frame is a view of the connection's buffer, which the next read overwrites. Copy any part
+ * that must be kept. Allocating memory for each frame would cause several full garbage collections per second under
+ * load.
  */
 import { readInt32, writeInt32 } from "@chronik-effect/core/base/Bytes.ts"
 
 export const FrameType = { Handshake: 0, Payload: 1, Ping: 2, Pong: 3 } as const
 export type FrameType = (typeof FrameType)[keyof typeof FrameType]
 
-/** A frame holds one message: at most what a replicator puts into one, the largest batch included. */
+/** The frame size limit. It covers the largest message that a replicator sends, including the largest batch. */
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024
-/** Before a peer has proved anything. */
+/** The frame size limit before a peer has authenticated. */
 export const HANDSHAKE_BYTES_MAX = 4 * 1024
 
 const HEAD_BYTES = 5
-/** Memory for reads grows up to here: most connections between nodes say little. */
+/** The read buffer starts small and grows up to this size, because most connections between nodes carry little data. */
 const READ_BYTES_MAX = 256 * 1024
-/** Memory that a larger frame has needed is let go after it. */
+/** A buffer that grew beyond this size for a large frame is released after that frame. */
 const KEPT_BYTES_MAX = 2 * 1024 * 1024
 
 export const frame = (type: FrameType, parts: ReadonlyArray<Uint8Array>): Array<Uint8Array> => {
@@ -33,16 +34,16 @@ export const frame = (type: FrameType, parts: ReadonlyArray<Uint8Array>): Array<
 
 export type OnFrame = (type: number, bytes: Uint8Array, start: number, end: number) => void
 
-/** Memory for a socket's reads, and the frames in it. */
+/** A socket's read buffer, which splits the received bytes into frames. */
 export class IncomingFrames {
-  /** Raised when the handshake is over. */
+  /** The current frame size limit. It is raised after the handshake. */
   maxBytes = HANDSHAKE_BYTES_MAX
   readonly #onFrame: OnFrame
   #chunk = new Uint8Array(0)
   #readBytes = HANDSHAKE_BYTES_MAX
-  /** Of the frame that has begun, with its length; 0 when that is not known. */
+  /** The size of the incomplete frame, including its length prefix, or 0 if that is not known yet. */
   #frameBytes = 0
-  /** `[#from, #to)` of the chunk has been read and not yet handed out. */
+  /** `[#from, #to)` of the chunk has been read but not yet delivered. */
   #from = 0
   #to = 0
 
@@ -50,7 +51,10 @@ export class IncomingFrames {
     this.#onFrame = onFrame
   }
 
-  /** Where the next bytes go. A large frame is read up to its end and no further, so that little is ever moved. */
+  /**
+   * Returns the buffer for the next read. A read stops at the end of a large frame, so that few bytes have to be moved
+   * afterward.
+   */
   readonly target = (): Uint8Array => {
     const bytes = Math.max(this.#frameBytes, this.#readBytes)
     const old = this.#chunk
@@ -63,7 +67,9 @@ export class IncomingFrames {
     return this.#chunk.subarray(this.#to, bytes)
   }
 
-  /** `count` bytes were put where `target` said. Throws a RangeError on an impossible length. */
+  /**
+   * Processes `count` bytes that were read into the buffer from `target`. Throws a RangeError if a length is invalid.
+   */
   read(count: number): void {
     this.#to += count
     this.#frameBytes = 0
@@ -71,7 +77,7 @@ export class IncomingFrames {
     while (this.#to - this.#from >= HEAD_BYTES) {
       const length = readInt32(this.#chunk, this.#from)
       if (length < 1 || length > this.maxBytes) {
-        throw new RangeError(`a frame of ${length} bytes was announced, and ${this.maxBytes} is the limit`)
+        throw new RangeError(`a frame has a length of ${length} bytes, but the limit is ${this.maxBytes}`)
       }
       const end = this.#from + 4 + length
       if (end > this.#to) {

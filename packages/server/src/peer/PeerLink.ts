@@ -1,9 +1,10 @@
 /**
- * One connection that this node opens to a peer, over all its lives: connect, handshake, send, and again after it broke.
+ * An outbound connection to a peer: connects, runs the handshake, sends frames, and reconnects after a failure.
  *
- * What is sent while it does not stand is dropped at once. While it stands, frames of one turn leave in one write, and past
- * `unsentBytesMax` of memory that a peer does not read, further ones are dropped: a slow peer costs that much and no more. A
- * peer that answers no ping for `silenceMsMax` is taken for gone: a cut cable closes no connection.
+ * Frames are dropped immediately while the connection is down. While it is up, the frames of one event-loop tick are
+ * sent in a single write. Once more than `unsentBytesMax` bytes are unsent, further frames are dropped, which bounds
+ * the memory that a slow peer can use. A peer that responds to no ping for `SILENCE_MS_MAX` is considered down, because
+ * a network failure does not close connections.
  */
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
@@ -23,7 +24,7 @@ export interface LinkParts {
   readonly unsentBytesMax: number
   readonly opened: (peer: PeerIdentity) => void
   readonly broken: () => void
-  /** Nothing listens where the peer should be. */
+  /** Called when the connection is refused because nothing listens at the peer's address. */
   readonly refused: () => void
 }
 
@@ -31,7 +32,10 @@ const CONNECT_MS_MAX = 1_000
 export const HANDSHAKE_MS_MAX = 2_000
 const PING_MS = 1_000
 const SILENCE_MS_MAX = 3_000
-/** After a connection that stood: whether its peer's process has ended is seen by whether anything listens there. */
+/**
+ * The delay before reconnecting after an established connection broke. It is short, because a refused connection shows
+ * that the peer's process has exited.
+ */
 const LOOK_MS = 5
 const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 1_000
@@ -48,11 +52,11 @@ export class PeerLink implements Turnable {
   #stagedBytes = 0
   #scheduled = false
   #answered = true
-  /** There while the link waits before it tries again. */
+  /** Set while the link waits before its next attempt. */
   #pause: Deferred.Deferred<void> | undefined
-  /** The peer was said to be there since this attempt began. */
+  /** Whether `hurry` was called during the current attempt. */
   #isExpected = false
-  /** The last reason why there was no connection, said once. */
+  /** The last reason for a failure that was logged. It is not logged again. */
   #said = ""
 
   constructor(parts: LinkParts) {
@@ -63,7 +67,7 @@ export class PeerLink implements Turnable {
     return this.#parts.peer
   }
 
-  /** A new socket to the peer, before any handshake. */
+  /** Opens a new socket to the peer, without a handshake. */
   connect(handlers: ClientSocketHandlers): Effect.Effect<ClientSocket, ConnectFailed> {
     const { host, port } = this.#parts.peer
     return connectSocket({ host, port, timeoutMs: CONNECT_MS_MAX, names: this.#names }, handlers)
@@ -77,7 +81,7 @@ export class PeerLink implements Turnable {
     return this.#stagedBytes + (this.#socket?.bufferedBytes() ?? 0)
   }
 
-  /** False when the frame was dropped. */
+  /** Stages a frame. Returns false if it was dropped. */
   send(parts: ReadonlyArray<Uint8Array>, sent: (() => void) | undefined): boolean {
     if (!this.#open || this.unsentBytes > this.#parts.unsentBytesMax) {
       sent?.()
@@ -112,7 +116,7 @@ export class PeerLink implements Turnable {
     else this.#socket.write(parts, done)
   }
 
-  /** Keeps the connection for as long as it runs. */
+  /** Keeps the link connected until it is interrupted. */
   readonly run: Effect.Effect<never> = Effect.gen({ self: this }, function* () {
     let failures = 0
     while (true) {
@@ -123,7 +127,7 @@ export class PeerLink implements Turnable {
         this.#said = reason.sentence
         const { node, host, port } = this.#parts.peer
         yield* Effect.logWarning(
-          `No connection to node ${node} at ${host}:${port}; it is tried again. ${reason.sentence}`
+          `No connection to node ${node} at ${host}:${port}; retrying. ${reason.sentence}`
         )
       }
       const most = Math.min(RETRY_MS_MIN * 2 ** failures, RETRY_MS_MAX)
@@ -135,13 +139,15 @@ export class PeerLink implements Turnable {
     }
   })
 
-  /** The peer is known to be there: a link that waits tries at once, and one whose attempt fails just now does not begin to wait. */
+  /**
+   * Signals that the peer is up. A waiting link retries immediately, and a link that is connecting skips its next wait.
+   */
   hurry(): void {
     if (this.#pause !== undefined) Deferred.doneUnsafe(this.#pause, Exit.void)
     else this.#isExpected = !this.#open
   }
 
-  /** One life of the connection; ends with why it ended. */
+  /** Runs one connection from connect to close, and returns the reason why it ended. */
   #live(): Effect.Effect<{ readonly stood: boolean; readonly sentence: string }> {
     const { peer, kind, credentials } = this.#parts
     return Effect.gen({ self: this }, function* () {
@@ -156,7 +162,7 @@ export class PeerLink implements Turnable {
       const connected = yield* Effect.result(
         this.connect({
           data: (bytes) => take(frames, bytes, end),
-          closed: (reason) => end(`The connection ended: ${reason}.`)
+          closed: (reason) => end(`The connection was closed: ${reason}.`)
         })
       )
       if (connected._tag === "Failure") {
@@ -171,7 +177,7 @@ export class PeerLink implements Turnable {
       ).pipe(
         Effect.timeoutOrElse({
           duration: HANDSHAKE_MS_MAX,
-          orElse: () => Effect.succeed({ identity: undefined, sentence: "It took the connection and says nothing." })
+          orElse: () => Effect.succeed({ identity: undefined, sentence: "The node accepted the connection but did not respond to the handshake." })
         })
       )
       if (greeted.identity === undefined) return { stood: false, sentence: greeted.sentence }
@@ -191,7 +197,7 @@ export class PeerLink implements Turnable {
     else if (step._tag === "Done") Deferred.doneUnsafe(welcomed, Effect.succeed(step.peer))
   }
 
-  /** Ends when the peer has been silent for too long. */
+  /** Pings the peer, and completes when it has not responded for too long. */
   #watch(): Effect.Effect<string> {
     return Effect.gen({ self: this }, function* () {
       let silentMs = 0
@@ -203,7 +209,7 @@ export class PeerLink implements Turnable {
         yield* Effect.sleep(Duration.millis(PING_MS))
         if (!this.#answered) silentMs += PING_MS
       }
-      return `It has not answered for ${SILENCE_MS_MAX} ms.`
+      return `The node is down: it has not responded for ${SILENCE_MS_MAX} ms.`
     })
   }
 
@@ -216,7 +222,10 @@ export class PeerLink implements Turnable {
   }
 }
 
-/** Puts a chunk where the frames want it: the answers on this connection are few and small. */
+/**
+ * Copies a received chunk into the frame buffer. The copy is cheap, because an outbound connection receives little
+ * data.
+ */
 export const take = (frames: IncomingFrames, bytes: Uint8Array, end: (sentence: string) => void): void => {
   try {
     for (let at = 0; at < bytes.length; ) {
@@ -227,6 +236,6 @@ export const take = (frames: IncomingFrames, bytes: Uint8Array, end: (sentence: 
       frames.read(count)
     }
   } catch (error) {
-    end(`It does not speak the protocol of chronik-effect's nodes: ${error instanceof Error ? error.message : error}.`)
+    end("The other side does not use the chronik-effect peer protocol: " + `${error instanceof Error ? error.message : error}.`)
   }
 }

@@ -1,5 +1,6 @@
 /**
- * The service `Peers` on real sockets: the port for the others, two connections to each of them, and what goes over these.
+ * Implements the `Peers` service on real sockets: the peer port, two outbound connections to each peer, and the
+ * messages on them.
  */
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
@@ -28,21 +29,24 @@ import { ReplicaFlight } from "./ReplicaFlight.ts"
 
 export interface PeerLinksOptions extends Credentials {
   readonly host: string
-  /** 0: any free port. */
+  /** 0 selects any free port. */
   readonly port: number
 }
 
-/** What the fiber of a connection waits for. */
-const LINK_WAITS: WaitWords = { fibers: "the other end", time: "the pause before another attempt" }
-/** What a peer that does not read may cost, by connection. */
+/** The descriptions of what a connection's fiber waits for. */
+const LINK_WAITS: WaitWords = { fibers: "the peer", time: "the delay before reconnecting" }
+/** The maximum unsent bytes per connection to a peer that does not read. */
 const UNSENT_CALLS_MAX = 16 * 1024 * 1024
 const UNSENT_REPLICAS_MAX = 64 * 1024 * 1024
-/** Who is refused comes again several times a second: the log has the same sentence once in this time. */
+/** The same warning is logged at most once in this period, because a rejected peer retries several times per second. */
 const REPEATED_MS = 60_000
 const SENTENCES_MAX = 256
-/** An accepted connection on which nothing comes, not even a ping, is closed after one to two of these. So is one that does not authenticate. */
+/**
+ * An inbound connection that receives nothing, not even a ping, or that does not authenticate, is closed after one to
+ * two of these periods.
+ */
 const SILENCE_MS = 10_000
-/** Accepted connections that have not authenticated yet. */
+/** The maximum number of inbound connections that have not authenticated yet. */
 export const UNAUTHENTICATED_MAX = 32
 
 const nobody = (): void => {}
@@ -54,11 +58,11 @@ const DEAF: PeerHandler = {
   drained: nobody
 }
 
-/** One peer as this node reaches it. */
+/** The outbound connections to one peer. */
 interface Reached {
   readonly address: PeerAddress
   readonly scope: Scope.Closeable
-  /** What the peer said on each connection that stands. */
+  /** The peer's identity on each open connection. */
   readonly standing: ReadonlyMap<LinkKind, PeerIdentity>
   readonly calls: PeerLink
   readonly replicas: PeerLink
@@ -71,7 +75,7 @@ class PeerLinks {
   tunnels: TunnelService = () => undefined
   readonly reached = new Map<number, Reached>()
   readonly accepted = new Set<PeerAccepted>()
-  /** Where nothing listened when this node last tried. */
+  /** The peers that refused the last connection attempt. */
   readonly #refused = new Set<number>()
   readonly #credentials: Credentials
   readonly #scope: Scope.Scope
@@ -135,7 +139,10 @@ class PeerLinks {
     this.#leave(peers)
   }
 
-  /** Last: a connection that ends is told at once, and whoever hears of it may say anew who is to be reached. */
+  /**
+   * Closes the connections to these peers. Call it last: the handler is notified synchronously and may call `reach`
+   * again.
+   */
   #leave(peers: ReadonlyArray<Reached>): void {
     for (const { scope } of peers) this.#run(Scope.close(scope, Exit.void))
   }
@@ -184,34 +191,46 @@ class PeerLinks {
 
   hasEnded(peer: number): boolean {
     if (!this.#refused.has(peer)) return false
-    // Who holds a connection to this node lives, wherever it listens.
+    // A peer with an open connection to this node is up, even if it listens at another address.
     for (const connection of this.accepted) if (connection.peer?.node === peer && !connection.isTunnel) return false
     return true
   }
 
-  /** Two that live under one id: whoever came first stays, or a mistyped number would put a node with its data out of the cluster. */
+  /**
+   * Returns an error message if a node with the same id but another directory is already connected. The first node
+   * stays, so that a mistyped node id cannot push a node and its data out of the cluster.
+   */
   twinOf({ node, directoryId }: PeerIdentity): string | undefined {
     for (const { peer, isTunnel } of this.accepted) {
       if (isTunnel || peer?.node !== node || peer.directoryId === directoryId) continue
-      return `Two nodes call themselves node ${node} (directories ${peer.directoryId} and ${directoryId}): give each one a --node-id of its own. If one has got another disk, stop the process on the old one first.`
+      return `Two nodes claim to be node ${node} (directories ${peer.directoryId} and ${directoryId}). Give each node ` + "its own --node-id. If the node has a new disk, stop the process that uses the old disk first."
     }
     return undefined
   }
 
-  /** A process that comes again does not wait until its last connection is found dead. */
+  /**
+   * Closes a peer's older connection of the same kind, so that a restarted peer does not have to wait for it to time
+   * out.
+   */
   replace(peer: number, kind: LinkKind, by: PeerAccepted): void {
     for (const other of this.accepted)
       if (other !== by && other.peer?.node === peer && other.kind === kind) other.close()
   }
 
-  /** A peer that has just started connects to this node before this one tries it again. */
+  /**
+   * Reconnects to a peer immediately. A peer that has just started usually connects to this node before this node's
+   * next retry.
+   */
   hurry(peer: number): void {
     const reached = this.reached.get(peer)
     reached?.calls.hurry()
     reached?.replicas.hurry()
   }
 
-  /** Over the limit, the address with the most unauthenticated connections loses its oldest, so one host cannot lock out the nodes. */
+  /**
+   * Adds an inbound connection. Over the limit, the address with the most unauthenticated connections loses its oldest,
+   * so that one host cannot lock out the nodes.
+   */
   add(connection: PeerAccepted): void {
     this.accepted.add(connection)
     const waiting = [...this.accepted].filter(({ peer }) => peer === undefined)
@@ -222,7 +241,10 @@ class PeerLinks {
     oldest.close()
   }
 
-  /** Closes what has been silent since the last look. A tunnel sends no pings: its service ends it. */
+  /**
+   * Closes the connections that were idle since the last sweep. Tunnels are exempt: they send no pings, and their
+   * service closes them.
+   */
   sweep(): void {
     for (const connection of this.accepted) {
       if (connection.heard) connection.heard = false
@@ -231,7 +253,7 @@ class PeerLinks {
   }
 }
 
-/** `connect`: with TLS, if the nodes use it. */
+/** Creates the `PeerTunnels` service. `connect` uses TLS if the nodes do. */
 const tunnelsOf = (links: PeerLinks, credentials: Credentials, connect: Connect): PeerTunnels["Service"] => {
   const identityOf = (peer: number) => links.reached.get(peer)?.standing.get("calls")
   return {
@@ -273,7 +295,7 @@ const make = (options: PeerLinksOptions) =>
     const call = yield* serveCalls({
       raft: (from, message) => links.handler.receive(from, "raft", message),
       control: (from, message) => links.handler.receive(from, "control", message),
-      refused: (from, sentence) => warn(`A call of node ${from} was not understood: ${sentence}`)
+      refused: (from, sentence) => warn(`Cannot decode a call from node ${from}: ${sentence}`)
     })
     listening.accept((socket) => {
       const connection: PeerAccepted = new PeerAccepted(socket, options, {
@@ -298,7 +320,7 @@ const make = (options: PeerLinksOptions) =>
       links.add(connection)
     }, warn)
     yield* supervise(
-      { name: "silent peers", part: "peers", waits: { time: "its next round" }, restart: "always" },
+      { name: "idle peer sweep", part: "peers", waits: { time: "the next sweep" }, restart: "always" },
       Effect.forever(
         Effect.andThen(
           Effect.sleep(Duration.millis(SILENCE_MS)),

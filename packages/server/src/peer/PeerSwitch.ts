@@ -1,8 +1,8 @@
 /**
- * Where what comes from peers goes: each part of the node takes its messages when it is there. Until then they are lost, as on a
- * broken connection, and their senders repeat them.
+ * Routes messages from peers to the components of the node. Each component sets its callback when it starts. Until then
+ * its messages are dropped, as on a broken connection, and their senders retry.
  *
- * It also knows who the peers said they are, for a node that has to find out whether there is a cluster.
+ * The switch also records the peers' identities, which a new node needs to find out whether a cluster exists.
  */
 import type {
   ControllerMessage,
@@ -24,22 +24,25 @@ export class PeerSwitch extends Context.Service<
     forwards: (from: number, message: ForwardMessage) => void
     controls: (from: number, message: ControllerMessage) => void
     transactions: (from: number, message: TransactionMessage) => void
-    /** False drops a control message of this peer. */
+    /** Whether to accept a control message from this peer. */
     accepts: (from: number, message: PeerLanes["control"]) => boolean
     connected: () => void
     disconnected: (peer: number) => void
     gone: (peer: number) => void
-    /** Somebody has said who he is. */
+    /** Called when a peer's identity is added to `identities`. */
     greeted: () => void
-    /** Somebody has connected to this node, and is among `senders`. */
+    /** Called when a peer has connected to this node and was added to `senders`. */
     introduced: () => void
-    /** By node: questions for a vote that came before anybody took them. A cluster that begins would wait for their repetition. */
+    /**
+     * The pre-vote requests that arrived before Raft started, by node. Without them, a new cluster would have to wait
+     * until they are sent again.
+     */
     readonly earlyQuestions: Map<number, PeerLanes["raft"]>
-    /** By node: what each said when its connection last began. */
+    /** Each peer's identity from the latest outbound connection, by node. */
     readonly identities: ReadonlyMap<number, PeerIdentity>
-    /** By node: the process that sends, as it has said. */
+    /** Each peer's identity from the latest inbound connection, by node. */
     readonly senders: ReadonlyMap<number, PeerIdentity>
-    /** Also for what a node says to itself. */
+    /** Routes a control message. A node's messages to itself also use this. */
     readonly control: (from: number, message: PeerLanes["control"]) => void
   }
 >()("chronik/PeerSwitch") {

@@ -1,7 +1,8 @@
 /**
- * The calling end of a tunnel: a connection to another node's peer port that carries bytes in both directions after the handshake.
+ * The initiating end of a tunnel: a connection to another node's peer port that carries bytes in both directions after
+ * the handshake.
  *
- * It is opened on demand and is not reopened. Each write arrives as one piece.
+ * A tunnel is opened on demand and is not reopened. Each write arrives as one piece.
  */
 import { encodeHandshake, type TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { Deferred, Effect } from "effect"
@@ -10,7 +11,7 @@ import { Caller, type Credentials } from "./PeerAuthentication.ts"
 import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
 import { HANDSHAKE_MS_MAX, type PeerLink, take } from "./PeerLink.ts"
 
-/** `link`: a connection to the same peer, which knows its address. */
+/** Opens a tunnel. `link` is an existing link to the same peer, and supplies its address. */
 export const openTunnel = Effect.fnUntraced(function* (
   link: PeerLink,
   kind: TunnelKind,

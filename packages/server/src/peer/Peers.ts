@@ -1,14 +1,16 @@
 /**
- * The other nodes of the cluster as this one reaches them.
+ * The service for sending messages to the other nodes of the cluster and receiving theirs.
  *
- * Each node opens two connections to each peer, to send on: one for `raft` and `control`, which carries `effect/rpc`, and one for
- * `replica`, framed by hand, so that a vote never waits behind a megabyte. Each is opened again for ever, after 50 ms to 1 s with
- * jitter. What is sent within a turn of the loop leaves in one write.
+ * Each node opens two outbound connections to each peer. One carries the `raft` and `control` lanes over `effect/rpc`.
+ * The other carries the `replica` lane in a custom encoding, so that a vote never waits behind a megabyte of records. A
+ * broken connection is retried forever, after 50 ms to 1 s with jitter. The messages of one event-loop tick are sent in
+ * a single write.
  *
- * `send` never waits and never fails. What cannot go out (no connection, or more unsent bytes than a peer may cost) is dropped:
- * the machines repeat what matters. A broken connection is told, since everything in flight may be lost.
+ * `send` never waits and never fails. A message is dropped if there is no connection or the peer has too many unsent
+ * bytes, and the state machines resend what they need. A broken connection is reported, because all messages in flight
+ * may be lost.
  *
- * Not here: what messages mean, who is alive, who leads.
+ * This service does not interpret messages, and does not decide which nodes are up or which node leads.
  */
 import type { TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerAddress, PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -17,56 +19,74 @@ import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "../io/Ne
 
 export type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
 
-/** What a node says of itself when a connection begins. */
+/** The identity that a node presents in the handshake. */
 export interface PeerIdentity {
   readonly node: number
-  /** Of the disk behind the node. */
+  /** The id of the node's data directory. */
   readonly directoryId: string
-  /** Null: not in a cluster yet, and without a configured id; it fits any. */
+  /** Null if the node is not in a cluster yet and has no configured cluster id. Null matches any cluster. */
   readonly clusterId: string | null
-  /** Its metadata log is not empty: a cluster that begins must not begin around it. */
+  /** Whether the node's metadata log is non-empty. If so, no new cluster may be created with this node. */
   readonly holdsMetadata: boolean
-  /** Of its process. Undefined: it does not say. */
+  /** The incarnation of the node's process. Undefined if the peer did not send it. */
   readonly incarnation?: number | undefined
-  /** The nodes that it waits for to begin a cluster, itself among them. Undefined: it begins none, or does not say. */
+  /**
+   * The nodes with which it wants to create a cluster, including itself. Undefined if it is not creating a cluster or
+   * did not send the list.
+   */
   readonly founders?: ReadonlyArray<number> | undefined
-  /** It accepts tunnels. Undefined: an older release. */
+  /** Whether the node accepts tunnels. Undefined for an older release. */
   readonly tunnels?: boolean | undefined
 }
 
-/** The called end of a tunnel: `handlers` send to the caller, and the result gets what the caller sends. Undefined: rejected. */
+/**
+ * The accepting end of a tunnel. `handlers` send to the initiator, and the returned socket receives the initiator's
+ * bytes. Returning undefined rejects the tunnel.
+ */
 export type TunnelService = (from: number, kind: TunnelKind, handlers: ClientSocketHandlers) => ClientSocket | undefined
 
 /** Connections over the peer port to a service of another node, authenticated and encrypted like all traffic between nodes. */
 export class PeerTunnels extends Context.Service<
   PeerTunnels,
   {
-    /** The peer is connected and runs a release without tunnels. */
+    /** Whether the peer is connected and runs a release without tunnels. */
     readonly isUnsupportedBy: (peer: number) => boolean
-    /** Fails at once unless the peer is connected and accepts tunnels. */
+    /** Opens a tunnel. Fails immediately unless the peer is connected and accepts tunnels. */
     readonly open: (
       peer: number,
       kind: TunnelKind,
       handlers: ClientSocketHandlers
     ) => Effect.Effect<ClientSocket, ConnectFailed>
-    /** Accepts tunnels from now on. Called once, by the wiring. */
+    /** Starts accepting tunnels. Called once, at startup. */
     readonly serve: (service: TunnelService) => void
   }
 >()("chronik/PeerTunnels") {}
 
-/** Who takes what comes in: called synchronously, one call at a time. Must not throw. */
+/**
+ * The receiver of messages and connection events. Its callbacks are called synchronously, one at a time, and must not
+ * throw.
+ */
 export interface PeerHandler {
-  /** The bytes of a `replica` message's batches are lent for this call: who keeps them, copies (`ownedFrame`). */
+  /**
+   * Receives a message. The batches of a `replica` message are valid only during this call. Use `ownedFrame` to copy
+   * them.
+   */
   readonly receive: <Lane extends PeerLane>(from: number, lane: Lane, message: PeerLanes[Lane]) => void
-  /** Both connections on which this node sends to the peer stand. Told again after each reconnect. */
+  /** Called when both outbound connections to the peer are open, and again after each reconnect. */
   readonly connected: (peer: PeerIdentity) => void
-  /** Who sends on a connection that the peer has opened: told before its first message. */
+  /** Called with the peer's identity when it opens an inbound connection, before its first message. */
   readonly introduced?: (peer: PeerIdentity) => void
-  /** A connection to or from the peer broke: what was in flight either way may be lost. A hint that may come late. */
+  /**
+   * Called when a connection to or from the peer breaks. Messages in flight in either direction may be lost. This is
+   * only a hint and may arrive late.
+   */
   readonly disconnected: (peer: number) => void
-  /** Nothing listens for the peer any more, and no connection of it stands: its process has ended. Told with each further attempt. */
+  /**
+   * Called when the peer's process has exited: its port refuses connections and it has no open connection to this node.
+   * Called again for each further attempt.
+   */
   readonly gone: (peer: number) => void
-  /** All that one read of a socket brought has been received: answers can leave together. */
+  /** Called after all messages from one socket read were delivered, so that their responses can be sent together. */
   readonly drained: () => void
 }
 
@@ -74,27 +94,36 @@ export class Peers extends Context.Service<
   Peers,
   {
     /**
-     * One way, in order within a lane, never waits. The message must not be changed afterwards; the bytes of a `replica` batch
-     * must stay as they are until `sent` is called (once, also when the message is dropped).
+     * Sends a one-way message without waiting. Messages in the same lane stay in order. The message must not be changed
+     * afterward. The bytes of a `replica` batch must stay unchanged until `sent` is called, which happens exactly once,
+     * even if the message is dropped.
      */
     readonly send: <Lane extends PeerLane>(to: number, lane: Lane, message: PeerLanes[Lane], sent?: () => void) => void
-    /** Bytes of `replica` messages that wait for the peer to read. A replicator stops at a bound of its own. */
+    /**
+     * Returns the bytes of `replica` messages that the peer has not read yet. A replicator applies its own limit to
+     * this value.
+     */
     readonly unsentBytes: (to: number) => number
     readonly isConnected: (to: number) => boolean
-    /** What \`gone\` told still holds. */
+    /** Whether the peer's process is still known to have exited (see `gone`). */
     readonly hasEnded: (to: number) => boolean
-    /** Takes all messages from now on; those that came before are lost, as on a broken connection. Called once, by the wiring. */
+    /**
+     * Sets the receiver of all messages. Earlier messages are lost, as on a broken connection. Called once, at startup.
+     */
     readonly handle: (handler: PeerHandler) => void
-    /** The peers to be connected to; others are let go. The metadata knows more nodes than the command line. */
+    /**
+     * Sets the peers to connect to, and disconnects from all others. The metadata may list more nodes than the command
+     * line.
+     */
     readonly reach: (peers: ReadonlyArray<PeerAddress>) => void
     /**
-     * This node knows its cluster from now on. Who had let it in before, or was let in, though he belongs to another one, is sent away:
-     * connections that begin now say so.
+     * Reports that this node now knows its cluster id. Existing connections with nodes of another cluster are closed,
+     * and new handshakes check the id.
      */
     readonly belong: (clusterId: string) => void
-    /** Begins the connections to a peer anew: it says who it is only then. */
+    /** Reopens the connections to a peer to refresh its identity, which it sends only in the handshake. */
     readonly greetAgain: (peer: number) => void
-    /** Where this node listens for its peers. */
+    /** The port on which this node listens for its peers. */
     readonly port: number
   }
 >()("chronik/Peers") {}

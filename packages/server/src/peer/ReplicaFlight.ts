@@ -1,6 +1,6 @@
 /**
- * What the replicas here say to those of one peer in one turn of the event loop: one frame for all partitions, so that a message
- * costs little more than its bytes when there are many.
+ * Batches the messages that this node's replicas send to one peer in one event-loop tick. All partitions share a frame,
+ * which keeps the overhead per message small.
  */
 import { encodeReplicaEnds, encodeReplicaMessage, isCopied } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { Writer } from "@chronik-effect/core/protocol/Writer.ts"
@@ -9,7 +9,7 @@ import { sameReplica } from "@chronik-effect/core/replication/Seat.ts"
 import type { Turn, Turnable } from "../io/Turn.ts"
 import type { PeerLink } from "./PeerLink.ts"
 
-/** What comes behind so many bytes goes into a frame of its own: the peer can begin with the first. */
+/** A new frame is started after this many bytes, so that the peer can begin processing the first. */
 const FLIGHT_BYTES_MAX = 128 * 1024
 
 type Message = ReplicaMessage<Uint8Array>
@@ -19,19 +19,19 @@ export class ReplicaFlight implements Turnable {
   readonly #turn: Turn
   readonly #dropped: () => void
   readonly #writer = new Writer()
-  /** Of the frame that is being built; undefined when there is none. */
+  /** The first message of the frame that is being built, or undefined if there is no such frame. */
   #first: Message | undefined
   #sent: Array<() => void> = []
   #scheduled = false
 
-  /** `dropped`: the peer does not read, and what was said to it is lost. */
+  /** `dropped` is called when messages are lost because the peer is not reading. */
   constructor(link: PeerLink, turn: Turn, dropped: () => void) {
     this.#link = link
     this.#turn = turn
     this.#dropped = dropped
   }
 
-  /** `sent`: called once the bytes of the message are no longer needed. */
+  /** Adds a message to the frame. `sent` is called once the message's bytes are no longer needed. */
   send(message: Message, sent: (() => void) | undefined): void {
     if (!this.#link.open) return sent?.()
     const first = this.#first

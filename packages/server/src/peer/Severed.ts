@@ -1,6 +1,6 @@
 /**
- * A node that can be taken off the network between the nodes: what it sends does not arrive, and nothing comes. Its connections
- * stand, as they do when a cable is pulled. For clusters that are there to be broken.
+ * Simulates a network partition, for test clusters. While the node is partitioned, its messages to and from peers are
+ * dropped. Its connections stay open, as they do when a cable is pulled.
  */
 import { Effect, Layer } from "effect"
 import { Peers } from "./Peers.ts"

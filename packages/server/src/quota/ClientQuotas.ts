@@ -1,15 +1,16 @@
 /**
- * The quotas of clients in force: who is measured, and who must pause.
+ * Enforces client quotas: measures usage and throttles clients.
  *
- * What somebody uses is taken from a token bucket (`core/quota`), one for each entity that a quota counts together. Whoever
- * has used too much gets his answer at once, with the time to pause in it, and his connection is not read for that long
- * (KIP-219). That is one entry of the deadline heap for each muted connection, and no timer.
+ * Usage is taken from a token bucket (`core/quota`), one per entity that shares a quota. A client over its quota gets
+ * its response immediately, with a throttle time, and its connection is muted for that long (KIP-219). Each muted
+ * connection costs one entry in the deadline heap and no timer.
  *
- * While no quota of a kind is set, nobody is measured: callers ask `active` first, which is one branch.
+ * Nothing is measured while no quota of a kind is set. Callers check `active` first, which costs one branch.
  *
- * **Kinds** bytes of produce requests as they come; bytes of records fetched; processor time; partitions created and deleted;
- * connections made, by address. Users go by the name of their principal, which is ANONYMOUS where nobody has to log in.
- * @see KIP-13, KIP-124 (processor time), KIP-219, KIP-599 (mutations), KIP-612 (connections)
+ * **Kinds:** bytes of produce requests, counted on arrival; bytes of fetched records; CPU time; partitions created and
+ * deleted; and new connections per address. A user is identified by the name of the principal, which is ANONYMOUS
+ * without authentication.
+ * @see KIP-13, KIP-124 (CPU time), KIP-219, KIP-599 (mutations), KIP-612 (connections)
  */
 import type { QuotaKey } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
@@ -20,23 +21,23 @@ import type { Connection } from "../network/RequestHandler.ts"
 import { type Meter, Meters } from "./Meters.ts"
 import { MutedConnections } from "./MutedConnections.ts"
 
-/** A percent of one processor, in microseconds a second: there is one event loop. */
+/** One percent of one CPU, in microseconds per second. The broker has one event loop. */
 const PERCENT_MICROS = 10_000
 const PAUSE_MS_MAX = 0x7fffffff
 
-/** What quotas know of a request. */
+/** The parts of a request that quotas use. */
 export interface Asker {
   readonly clientId: string | null
   readonly connection: Connection
 }
 
-/** Whose use counts: by the name of his principal and the id that the client gives itself. */
+/** The identity that usage is charged to: the principal and the client id. */
 export interface ClientOfQuota {
   readonly clientId: string | null
   readonly principal: Principal
 }
 
-/** Which kinds have any quota at all. */
+/** Whether any quota of each kind is set. */
 export interface ActiveQuotas {
   readonly produce: boolean
   readonly fetch: boolean
@@ -45,11 +46,13 @@ export interface ActiveQuotas {
   readonly connections: boolean
 }
 
-/** One request's way of asking for changes of partitions. */
+/** The partition mutation quota, as one request uses it. */
 export interface MutationQuota {
-  /** False: refuse this change with THROTTLING_QUOTA_EXCEEDED. */
+  /**
+   * Charges a change of this many partitions. If it returns false, reject the change with THROTTLING_QUOTA_EXCEEDED.
+   */
   readonly take: (partitions: number) => boolean
-  /** What the answer tells. */
+  /** Returns the throttle time for the response. */
   readonly throttleMs: () => number
 }
 
@@ -59,26 +62,35 @@ export class ClientQuotas extends Context.Service<
   ClientQuotas,
   {
     readonly active: ActiveQuotas
-    /** A produce request has come. Mutes the connection for the time that is returned. */
+    /** Charges a produce request. Returns the throttle time, and mutes the connection for that long. */
     readonly produced: (asker: Asker, bytes: number) => number
-    /** How many bytes an answer may hold at most, so that it can be within the quota at all. */
+    /** Returns the size of the largest fetch response that can ever fit the quota. */
     readonly fetchBytesMax: (asker: Asker) => number
-    /** Greater than 0: the client has fetched too much already, and its connection is muted for that long. */
+    /**
+     * Returns the throttle time of a client that is already over its fetch quota, and mutes the connection for that
+     * long.
+     */
     readonly fetchThrottleMs: (asker: Asker) => number
-    /** An answer of `bytes` is ready. Greater than 0: it must not be sent now, and the connection is muted for that long. */
+    /**
+     * Charges a fetch response. If the result is greater than 0, the response must not be sent, and the connection is
+     * muted for that long.
+     */
     readonly fetched: (asker: Asker, bytes: number) => number
-    /** A request took so much of the event loop's time. Mutes the connection when that was too much. */
+    /** Charges a request's time on the event loop, and mutes the connection if the client is over its quota. */
     readonly processed: (asker: Asker, micros: number) => void
-    /** What an answer must tell of processor time that was used up. */
+    /** Returns the throttle time for CPU usage that a response must report. */
     readonly timeThrottleMs: (asker: Asker) => number
-    /** `strict`: the version of the request knows THROTTLING_QUOTA_EXCEEDED. */
+    /**
+     * Returns the mutation quota for one request. `strict` is true if the request version supports
+     * THROTTLING_QUOTA_EXCEEDED.
+     */
     readonly mutations: (client: ClientOfQuota, strict: boolean) => MutationQuota
-    /** False: the connection is one too many; `close` is called when its peer has waited long enough. */
+    /** Whether a new connection is within its address's quota. If not, `close` is called after the throttle time. */
     readonly admit: (remoteAddress: string, close: () => void) => boolean
-    /** Reads nothing from the connection for this time. */
+    /** Stops reading from the connection for `pauseMs`. */
     readonly mute: (connection: Connection, pauseMs: number) => void
     readonly forget: (connection: Connection) => void
-    /** Connections that are muted now. */
+    /** Returns the number of muted connections. */
     readonly muted: () => number
   }
 >()("chronik/ClientQuotas") {
@@ -88,14 +100,14 @@ export class ClientQuotas extends Context.Service<
   )
 }
 
-/** How long use is averaged over: what an idle client may use at once is that much of its quota. */
+/** The periods over which usage is averaged. An idle client may use one period's worth of its quota in a burst. */
 interface Spans {
   readonly seconds: number
   readonly mutationSeconds: number
   readonly windowMs: number
 }
 
-/** The buckets, and what is done with them. */
+/** The token buckets and the operations on them. */
 class Quotas {
   readonly produce: Meters
   readonly fetch: Meters
@@ -145,7 +157,7 @@ class Quotas {
     if (meter === undefined) return 0
     meter.bucket.take(bytes, this.#nowMs())
     const pauseMs = this.#pause(meter)
-    // A batch that is larger than all that may be used at once would never come.
+    // Let a batch that is larger than the burst pass, or the client could never fetch it.
     if (pauseMs === 0 || bytes > meter.burst) return 0
     meter.bucket.take(-bytes, this.#nowMs())
     return this.#muteFor(asker, pauseMs)
@@ -156,7 +168,10 @@ class Quotas {
     this.#muteFor(asker, this.timeThrottleMs(asker))
   }
 
-  /** As with Kafka the pause for processor time is one window at most: it is told for the next request anew. */
+  /**
+   * As in Kafka, the throttle time for CPU usage is capped at one window. The next request is throttled again if
+   * necessary.
+   */
   readonly timeThrottleMs: ClientQuotas["Service"]["timeThrottleMs"] = (asker) => {
     const meter = this.time.of(asker.connection.principal.name, asker.clientId ?? "")
     return meter === undefined ? 0 : Math.min(this.#windowMs, this.#pause(meter))
@@ -234,7 +249,7 @@ const spansOf = (store: MetadataStore["Service"]): Spans => {
   const broker = store.brokerConfig()
   const windowSeconds = broker.integer("quota.window.size.seconds")
   return {
-    // Kafka's windows: all but the one that is under way are full.
+    // Kafka measures over all windows except the current, incomplete one.
     seconds: windowSeconds * Math.max(1, broker.integer("quota.window.num") - 1),
     mutationSeconds:
       broker.integer("controller.quota.window.num") * broker.integer("controller.quota.window.size.seconds"),
@@ -242,7 +257,10 @@ const spansOf = (store: MetadataStore["Service"]): Spans => {
   }
 }
 
-/** Strict: what comes after the quota is used up is refused. Otherwise it is carried out, and the client pauses afterwards. */
+/**
+ * A strict quota rejects changes once it is used up. Otherwise changes are carried out, and the client is throttled
+ * afterward.
+ */
 const mutationQuota = ({ bucket }: Meter, strict: boolean, nowMs: () => number): MutationQuota => {
   let refused = false
   return {

@@ -1,9 +1,10 @@
 /**
- * The token buckets of one kind of quota: whose use counts together, and under which limit, as the metadata image says now.
+ * The token buckets of one kind of quota. The current metadata image determines which clients share a bucket and what
+ * its limit is.
  *
- * A client is looked up once and remembered until quotas change. What was used stays when a limit changes.
+ * A client's bucket is cached until quotas change. Past usage is kept when a limit changes.
  *
- * **Bounds** at most `METERS_MAX` buckets: when there are more, full ones go, then those that were made first.
+ * There are at most `METERS_MAX` buckets. At that limit, full buckets are evicted first, and then the oldest.
  */
 import { type QuotaClient, type QuotaKey, quotaOf } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -22,12 +23,12 @@ export class Meters {
   active = false
   readonly #key: QuotaKey
   readonly #seconds: number
-  /** Tokens for one unit of the quota. */
+  /** The number of tokens per unit of the quota. */
   readonly #unit: number
   readonly #image: () => MetadataImage
   readonly #nowMs: () => number
   readonly #byBucket = new Map<string, Meter>()
-  /** Looked up once for each client: whose bucket it is, or none. */
+  /** A cache of each client's bucket. The value is undefined if the client has no quota. */
   readonly #byClient = new Map<string, Meter | undefined>()
 
   constructor(key: QuotaKey, seconds: number, unit: number, image: () => MetadataImage, nowMs: () => number) {
@@ -39,7 +40,7 @@ export class Meters {
     this.changed()
   }
 
-  /** Quotas have changed: everybody is looked up anew, with what he has used. */
+  /** Clears the cache after quotas have changed. The buckets keep their usage. */
   changed(): void {
     this.active = false
     for (const { values } of HashMap.values(this.#image().clientQuotas)) {
@@ -56,7 +57,7 @@ export class Meters {
       : this.#found(client, this.#resolve({ user, clientId, ip: "" }))
   }
 
-  /** Of all connections of an address. */
+  /** Returns the meter that all connections from an address share. */
   ofAddress(ip: string): Meter | undefined {
     return this.#byClient.has(ip)
       ? this.#byClient.get(ip)
@@ -89,7 +90,7 @@ export class Meters {
   #makeRoom(): void {
     const now = this.#nowMs()
     for (const [bucket, meter] of this.#byBucket) if (meter.bucket.isFull(now)) this.#byBucket.delete(bucket)
-    // Many at once: looking at all of them for each new client would cost the square of their number.
+    // Evict many buckets at once. Scanning all of them for each new client would take quadratic time.
     for (const bucket of this.#byBucket.keys()) {
       if (this.#byBucket.size <= METERS_KEPT) break
       this.#byBucket.delete(bucket)

@@ -1,7 +1,7 @@
 /**
- * Connections that are not read for a while, because their clients have to pause: one entry of the deadline heap each.
+ * The connections that are muted because their clients are throttled. Each has one entry in the deadline heap.
  *
- * A longer pause replaces a shorter one. Whoever closes a connection must `forget` it.
+ * A longer pause replaces a shorter one. The code that closes a connection must call `forget`.
  */
 import type { Deadline, Deadlines } from "../actor/Deadlines.ts"
 import type { Connection } from "../network/RequestHandler.ts"

@@ -1,8 +1,8 @@
 /**
- * Who lets clients in on this node: the mechanisms and users of each listener, and the logins that hold at the moment.
+ * Sets up SASL authentication on this node: the mechanisms and users of each listener, and the current sessions.
  *
- * A user that is removed or gets another password loses the connections that were opened with the old one: they end when what they have
- * asked for is answered, and the client finds out at its next login.
+ * If a user is removed or gets a new password, the connections that used the old password are closed once their pending
+ * responses are sent. The client gets an error when it next authenticates.
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
@@ -27,7 +27,7 @@ import { scram } from "./Scram.ts"
 import { Users } from "./Users.ts"
 
 interface Means {
-  /** The users of the cluster together with those of a JAAS text. */
+  /** Returns the cluster's users together with the users in a JAAS configuration. */
   readonly usersWith: (jaas: string) => Users
   readonly nowMs: () => number
   readonly warn: (sentence: string) => void
@@ -51,7 +51,7 @@ const mechanismsOf = (
       return [scram(name, SCRAM_MECHANISMS.get(name)!, users)]
     })
 
-/** `directory`: where users may be left; none for a node in memory. */
+/** `directory` is the data directory, which is watched for new user files. It is undefined for an in-memory node. */
 export const layerDoorkeeping = (
   directory: string | undefined
 ): Layer.Layer<never, never, MetadataStore | NodeConfig | NodeIdentity | Deadlines | Disk> =>
@@ -65,11 +65,12 @@ export const layerDoorkeeping = (
       const runFork = Effect.runForkWith(yield* Effect.context<never>())
       const broker = store.brokerConfig()
       const { clusterSecret, listeners } = yield* NodeConfig
-      // Without a secret in common nobody can be a node, whatever users there are.
+      // Without a cluster secret, use a random password so that no client can authenticate as a node.
       const node = nodeLogin(clusterSecret ?? runtime.randomBytes(32))
       const nowMs = () => clock.currentTimeMillisUnsafe()
       const secretKey = broker.text("delegation.token.secret.key") ?? ""
-      // A node on its own shows its directory id only to clients that may also list its users.
+      // A standalone node can use its directory id, because it reveals that id only to clients that may also list its
+      // users.
       const saltSecret = clusterSecret ?? bytesOf((yield* NodeIdentity).directoryId)
       const usersByJaas = new Map<string, Users>()
       const usersWith = (jaas: string): Users => {
@@ -94,7 +95,7 @@ export const layerDoorkeeping = (
         seen = image
         for (const [visitor, { identity }] of inside) {
           if (identity === undefined || identity.holds()) continue
-          visitor.closeWhenAnswered(`${principalText(identity.principal)} is gone or has another password`)
+          visitor.closeWhenAnswered(`${principalText(identity.principal)} was removed or has a new password`)
         }
       })
       yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
@@ -109,7 +110,8 @@ export const layerDoorkeeping = (
           inside.set(visitor, login)
           visitor.onGone = () => {
             inside.delete(visitor)
-            // Otherwise its password would stay in the queue for key derivation, beyond the bound on connections.
+            // Otherwise the password would stay in the key derivation queue, which could then grow beyond the
+            // connection limit.
             step?.interruptUnsafe()
           }
           return login.handle

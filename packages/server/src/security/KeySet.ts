@@ -1,4 +1,7 @@
-/** The JSON Web Key Set that signs tokens, from a file or a URL. If it cannot be read again, the last good keys stay in use. */
+/**
+ * The JSON Web Key Set that verifies tokens, loaded from a file or a URL. If a refresh fails, the last good keys stay
+ * in use.
+ */
 import type { JWTVerifyGetKey } from "jose"
 import { textOfFile } from "../io/FileText.ts"
 import { codeOf, reasonOf } from "../io/Thrown.ts"
@@ -13,12 +16,12 @@ export interface KeySetOptions {
 
 const RETRY_MS_MAX = 10_000
 
-/** `fetch` says why it has failed in the cause only. */
+/** Describes an error. `fetch` gives the reason for a failure only in the error's cause. */
 export const whyNot = (error: unknown, url: string): string => {
   const cause = typeof error === "object" && error !== null && "cause" in error ? error.cause : undefined
   if (!(cause instanceof Error)) return reasonOf(error)
   const isUntrusted = /CERT|ISSUER|LEAF_SIGNATURE/.test(codeOf(cause) ?? "")
-  const remedy = isUntrusted ? ". Name the file of its authority in the broker's variable NODE_EXTRA_CA_CERTS" : ""
+  const remedy = isUntrusted ? ". Set NODE_EXTRA_CA_CERTS in the broker's environment to the CA file for that server" : ""
   return `the keys at ${url} cannot be read: ${reasonOf(cause)}${remedy}`
 }
 
@@ -45,7 +48,7 @@ export const openKeySet = async ({ url, refreshMs, nowMs, warn }: KeySetOptions)
       return last.keys(header, token)
     }
   }
-  // The library still fetches by itself when it has no keys, or none with a token's key id.
+  // The library still fetches the set itself if it has no keys, or no key with a token's key id.
   const remote = createRemoteJWKSet(address, { cacheMaxAge: Number.POSITIVE_INFINITY })
   let dueMs = nowMs() + refreshMs
   const refresh = () =>
@@ -61,7 +64,8 @@ export const openKeySet = async ({ url, refreshMs, nowMs, warn }: KeySetOptions)
     )
   return async (header, token) => {
     if (remote.jwks() !== undefined && dueMs <= nowMs()) {
-      // A login waits for the refresh, so that a withdrawn key is not accepted once more. During an outage it does not wait.
+      // Authentication waits for the refresh, so that a revoked key is not accepted again. It does not wait during an
+      // outage.
       const refreshed = refresh()
       if (!isFailing) await refreshed
     }

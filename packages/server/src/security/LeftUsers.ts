@@ -1,6 +1,6 @@
 /**
- * Takes in the users that the machine's own administrator has left in the data directory (`core/security/LeftUser`): before anybody is
- * served, and whenever another one comes.
+ * Imports the user files that an administrator of the host has put into the data directory (`core/security/LeftUser`).
+ * It runs before the node serves any client, and again whenever a file appears.
  */
 
 import { LEFT_USERS } from "@chronik-effect/core/security/Credentials.ts"
@@ -21,14 +21,14 @@ export const takeLeftUsers = Effect.fnUntraced(function* (directory: string) {
     const found = decodeLeftUser(new TextDecoder().decode(readWhole(disk, path)))
     if (found === undefined) {
       return yield* Effect.logWarning(
-        `${path} holds no user: leave one there with "chronik-effect user add --data-dir".`
+        `${path} is not a valid user file. Create one with "chronik-effect user add --data-dir".`
       )
     }
     const changes = found.credentials.map(({ mechanism, ...credential }) => ({ mechanism, credential }))
     yield* store.propose({ _tag: "AlterScramCredentials", user: found.user, changes })
-    // After the log has it: a crash in between takes it in once more.
+    // Delete the file only after the change is in the log. After a crash in between, the user is imported again.
     disk.remove(path)
-    yield* Effect.logInfo(`The user ${found.user}, left in ${folder}, can log in.`)
+    yield* Effect.logInfo(`Imported the user ${found.user} from ${folder}.`)
   })
 
   const takeAll = Effect.suspend(() =>
@@ -37,7 +37,7 @@ export const takeLeftUsers = Effect.fnUntraced(function* (directory: string) {
       (name) =>
         take(name).pipe(
           Effect.catchCause((cause) =>
-            Effect.logWarning(`A user left as ${name} in ${folder} could not be taken in.`, cause)
+            Effect.logWarning(`Cannot import the user file ${name} from ${folder}.`, cause)
           )
         ),
       { discard: true }
@@ -48,18 +48,18 @@ export const takeLeftUsers = Effect.fnUntraced(function* (directory: string) {
     disk.makeDirectory(folder)
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
-    return yield* Effect.logWarning(`Nobody can leave users in the data directory: ${error.message}`)
+    return yield* Effect.logWarning(`Cannot create the folder for user files in the data directory: ${error.message}`)
   }
   const changes = yield* Queue.sliding<void>(1)
   const run = Effect.runForkWith(yield* Effect.context<never>())
   yield* watchFolder(
     folder,
     () => void Queue.offerUnsafe(changes, undefined),
-    (reason) => void run(Effect.logWarning(`Users left in ${folder} are taken in at the next start only: ${reason}`))
+    (reason) => void run(Effect.logWarning(`Cannot watch ${folder}, so its user files are imported only at the next startup: ${reason}`))
   )
   yield* takeAll
   yield* supervise(
-    { name: "new users", part: "clients", waits: { queue: "a user left in the data directory" }, restart: "always" },
+    { name: "user import", part: "clients", waits: { queue: "a user file in the data directory" }, restart: "always" },
     Effect.forever(Effect.andThen(Queue.take(changes), takeAll))
   )
 })

@@ -1,9 +1,10 @@
 /**
- * One connection on a listener where clients log in: SaslHandshake chooses a mechanism, SaslAuthenticate carries its tokens.
+ * The SASL session of one connection. SaslHandshake selects a mechanism, and SaslAuthenticate carries its tokens.
  *
- * Before somebody is known nothing else is answered but ApiVersions, by which clients begin. A refusal is answered a little later, and
- * then the connection ends: who guesses passwords waits for each. Where a login holds for a limited time the client logs in again on the
- * same connection, as the same user and by the same mechanism (KIP-368); without that the connection ends with its next request.
+ * Until the client has authenticated, the only other request allowed is ApiVersions, which clients send first. A
+ * failure is reported after a short delay and then the connection is closed, which slows down password guessing. If a
+ * session has a limited lifetime, the client must re-authenticate on the same connection, as the same user and with the
+ * same mechanism (KIP-368). Otherwise its first request after the expiry closes the connection.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
@@ -21,9 +22,9 @@ import { type Exchange, type Identity, LoginRefused, type Mechanism, type Step }
 
 export interface LoginRules {
   readonly mechanisms: ReadonlyArray<Mechanism>
-  /** `connections.max.reauth.ms` of a mechanism; 0: a login holds as long as the connection. */
+  /** Returns a mechanism's `connections.max.reauth.ms`. 0 means that a session lasts as long as its connection. */
   readonly sessionMsMax: (mechanism: string) => number
-  /** Calls back later. */
+  /** Calls `callback` after a delay. */
   readonly after: (delayMs: number, callback: () => void) => void
   /** `connection.failed.authentication.delay.ms`. */
   readonly refusalDelayMs: number
@@ -32,7 +33,7 @@ export interface LoginRules {
   readonly refused: (sentence: string) => void
 }
 
-/** Tokens without a header, as old clients send them after a handshake of version 0. */
+/** The API version that marks raw tokens, which old clients send without a header after a v0 handshake. */
 const BARE = -1
 
 export class Login {
@@ -42,7 +43,7 @@ export class Login {
   readonly #next: (request: Request) => void
   #mechanism: Mechanism | undefined
   #exchange: Exchange | undefined
-  /** In ms since 1970. */
+  /** When the session expires, in Unix milliseconds. */
   #expiresMs = Number.POSITIVE_INFINITY
 
   constructor(visitor: Visitor, rules: LoginRules, next: (request: Request) => void) {
@@ -57,11 +58,11 @@ export class Login {
     if (this.identity === undefined) {
       if (apiKey === ApiVersionsApi.key && this.#exchange === undefined) return this.#next(request)
       return request.close(
-        `its first request but ApiVersions is none of a login (API key ${apiKey}): set the client's security.protocol and sasl.mechanism`
+        `the client sent a request (API key ${apiKey}) before authenticating: set the client's ` + "security.protocol and sasl.mechanism"
       )
     }
     if (this.#expiresMs !== Number.POSITIVE_INFINITY && this.#expiresMs <= this.#rules.nowMs()) {
-      return request.close("its login has expired and the client has not logged in again")
+      return request.close("the SASL session has expired and the client has not re-authenticated")
     }
     this.#next(request)
   }
@@ -72,14 +73,14 @@ export class Login {
       else this.#authenticate(request)
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
-      request.close(`its login does not parse: ${error.message}`)
+      request.close(`a SASL request cannot be parsed: ${error.message}`)
     }
   }
 
   #handshake(request: Request): void {
-    // Who is known and need not log in again is told so by the API's own handler.
+    // An authenticated session without an expiry cannot re-authenticate. The API's regular handler returns the error.
     if (this.identity !== undefined && this.#expiresMs === Number.POSITIVE_INFINITY) return this.#next(request)
-    if (!SaslHandshakeApi.serves(request.apiVersion)) return request.close("its version of SaslHandshake is not served")
+    if (!SaslHandshakeApi.serves(request.apiVersion)) return request.close("the client's SaslHandshake version is not supported")
     const asked = codecOf(SaslHandshakeApi.request, request.apiVersion).decode(bodyOf(request)).mechanism
     const mechanism = this.#rules.mechanisms.find(({ name }) => name === asked)
     const mechanisms = this.#rules.mechanisms.map(({ name }) => name)
@@ -89,7 +90,7 @@ export class Login {
       )
     if (mechanism === undefined) {
       return this.#refuse(
-        `it asked for the mechanism ${printable(asked)}, and there are ${mechanisms.join(", ")}`,
+        `the client requested the mechanism ${printable(asked)}, but the enabled mechanisms are ` + `${mechanisms.join(", ")}`,
         () => answer(ErrorCode.UNSUPPORTED_SASL_MECHANISM)
       )
     }
@@ -97,7 +98,7 @@ export class Login {
     this.#exchange = changed ? CHANGED : mechanism.begin()
     this.#mechanism = mechanism
     answer(ErrorCode.NONE)
-    // From the next frame on.
+    // This takes effect from the next frame.
     this.#visitor.bareTokens = request.apiVersion === 0
   }
 
@@ -105,16 +106,16 @@ export class Login {
     const exchange = this.#exchange
     if (exchange === undefined) {
       if (this.identity !== undefined) return this.#next(request)
-      return request.close("it sent a token before it has chosen a mechanism")
+      return request.close("the client sent a SASL token before selecting a mechanism")
     }
     const bare = request.apiVersion === BARE
     if (!bare && !SaslAuthenticateApi.serves(request.apiVersion)) {
-      return request.close("its version of SaslAuthenticate is not served")
+      return request.close("the client's SaslAuthenticate version is not supported")
     }
     const token = bare
       ? request.bytes.slice(request.start, request.end)
       : codecOf(SaslAuthenticateApi.request, request.apiVersion).decode(bodyOf(request)).authBytes.slice()
-    // What comes behind it waits until it is known from whom it is.
+    // Later requests must wait until the client's identity is known.
     this.#visitor.hold()
     this.#rules.run(
       exchange.next(token).pipe(
@@ -129,11 +130,11 @@ export class Login {
           onFailure: ({ reason, message }) =>
             this.#refuse(reason, () => {
               if (!bare) this.#answer(request, ErrorCode.SASL_AUTHENTICATION_FAILED, message, NO_BYTES)
-              else request.close("it could not log in")
+              else request.close("authentication failed")
             })
         }),
-        // A defect of ours, or the node stops: nobody would ever answer.
-        Effect.catchCause((cause) => Effect.sync(() => request.close(`its login failed here: ${Cause.pretty(cause)}`)))
+        // After a bug or during shutdown no response would ever be sent, so close the connection.
+        Effect.catchCause((cause) => Effect.sync(() => request.close(`authentication failed with an internal error: ${Cause.pretty(cause)}`)))
       )
     )
   }
@@ -141,11 +142,11 @@ export class Login {
   #complete(step: Step, identity: Identity): Effect.Effect<Step, LoginRefused> {
     const before = this.identity
     if (before !== undefined && !samePrincipal(before.principal, identity.principal)) {
-      const message = `A connection of ${principalText(before.principal)} cannot go on as another user.`
+      const message = `A connection of ${principalText(before.principal)} cannot re-authenticate as another user.`
       return Effect.fail(new LoginRefused({ message, reason: message }))
     }
     if (!identity.holds()) {
-      const reason = `${principalText(identity.principal)} was removed or got another password during the login`
+      const reason = `${principalText(identity.principal)} was removed or got a new password during authentication`
       return Effect.fail(new LoginRefused({ message: "Authentication failed: the credentials have changed.", reason }))
     }
     const sessionMsMax = this.#rules.sessionMsMax(this.#mechanism!.name)
@@ -170,7 +171,7 @@ export class Login {
   #refuse(reason: string, answer: () => void): void {
     const { refused, after, refusalDelayMs } = this.#rules
     const { remoteAddress, listener } = this.#visitor
-    refused(`A login from ${remoteAddress} on ${listener} was refused: ${printable(reason)}.`)
+    refused(`Authentication failed for a client at ${remoteAddress} on ${listener}: ${printable(reason)}.`)
     after(refusalDelayMs, () => {
       answer()
       this.#visitor.closeWhenAnswered(null)
@@ -180,18 +181,18 @@ export class Login {
 
 const NO_BYTES = new Uint8Array(0)
 
-/** Of a client that wants to go on by another mechanism than it came by. */
+/** The exchange that rejects a client that tries to re-authenticate with a different mechanism. */
 const CHANGED: Exchange = {
   next: () =>
     Effect.fail(
       new LoginRefused({
-        message: "A connection goes on by the mechanism by which it has logged in.",
-        reason: "it wanted to log in again by another mechanism"
+        message: "A connection must re-authenticate with the mechanism that it used before.",
+        reason: "the client tried to re-authenticate with a different mechanism"
       })
     )
 }
 
-/** A login is small: it names one thing. */
+/** The limit on array elements. SASL requests are small and have no lists. */
 const ELEMENTS_MAX = 16
 const bodyOf = ({ bytes, start, end }: Request): Reader => new Reader(bytes, start, end, ELEMENTS_MAX)
 
@@ -202,5 +203,5 @@ const sized = (bytes: Uint8Array): Uint8Array => {
   return frame
 }
 
-/** What a stranger has written, fit for a log. */
+/** Makes text from an unauthenticated client safe to log. */
 const printable = (text: string): string => text.slice(0, 300).replace(/[\p{Cc}\p{Cf}]/gu, "?")

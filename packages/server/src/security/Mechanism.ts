@@ -1,30 +1,38 @@
-/** What a SASL mechanism is to a login: tokens in, tokens out, until it is known who it is. */
+/**
+ * The interface of SASL mechanisms. A mechanism exchanges tokens with the client until it has established the client's
+ * identity.
+ */
 import { NODE, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Data, type Effect } from "effect"
 import { NODE_NAME } from "./NodeLogin.ts"
 
 export interface Identity {
   readonly principal: Principal
-  /** When what was shown loses its worth, in ms since 1970; the client has to log in again before. */
+  /** When the credential expires, in Unix milliseconds. The client must re-authenticate before then. */
   readonly expiresMs?: number | undefined
-  /** False once the user is gone or has another password: the connection ends. */
+  /**
+   * Whether the credential is still valid. Once the user is removed or has a new password, the connection is closed.
+   */
   readonly holds: () => boolean
 }
 
 export interface Step {
   readonly answer: Uint8Array
-  /** Present: the login is complete. */
+  /** Set when authentication is complete. */
   readonly identity?: Identity
 }
 
-/** `message` is told to the client and says nothing that a stranger should not know. */
+/**
+ * An authentication failure. `message` is sent to the client and must reveal nothing that an unauthenticated client
+ * should not know.
+ */
 export class LoginRefused extends Data.TaggedError("LoginRefused")<{
   readonly message: string
-  /** For the log. */
+  /** The detailed reason, for the log. */
   readonly reason: string
 }> {}
 
-/** One login, from its first token on. */
+/** One authentication attempt, starting at its first token. */
 export interface Exchange {
   readonly next: (token: Uint8Array) => Effect.Effect<Step, LoginRefused>
 }
@@ -34,7 +42,7 @@ export interface Mechanism {
   readonly begin: () => Exchange
 }
 
-/** Who somebody is that has logged in under this name. */
+/** Returns the principal of a client that authenticated with this user name. */
 export const principalOf = (name: string): Principal =>
   name === NODE_NAME ? { type: NODE, name, token: false } : userPrincipal(name)
 

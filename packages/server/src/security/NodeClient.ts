@@ -1,8 +1,9 @@
 /**
- * How this node sends Kafka requests to the other nodes: through a tunnel on the peer port, so that it does not depend on what the
- * listeners ask of clients.
+ * Connects this node, as a Kafka client, to the other nodes. It uses a tunnel on the peer port, so it does not depend
+ * on the listeners' security settings.
  *
- * A node of an older release has no tunnels. It is reached at its first listener, with the login of `NodeLogin`.
+ * A node of an older release has no tunnels. It is reached at its first listener, with the credentials from
+ * `NodeLogin`.
  */
 import { Effect, Option } from "effect"
 import type { ClientLogin } from "../client/kafka/ClientLogin.ts"
@@ -20,13 +21,19 @@ interface NodeAddress {
 }
 
 export interface NodeAccess {
-  /** The address to give to `connect`. It names the node, because several nodes may advertise the same address. */
+  /**
+   * Returns the address to pass to `connect`. It contains the node id, because several nodes may advertise the same
+   * address.
+   */
   readonly reach: (broker: NodeAddress) => NodeAddress
   readonly connect: Connect
   readonly login?: ClientLogin
 }
 
-/** Other nodes have the same listeners. Each connection uses the current certificate files. */
+/**
+ * Creates the direct connection to another node, which is assumed to have the same listeners. Each connection uses the
+ * current certificate files.
+ */
 const makeDirect = Effect.fnUntraced(function* (config: NodeConfigShape) {
   if (!usesTls(config.listeners[0]!.protocol)) return connectSocket
   const { asClient } = yield* Effect.orDie(makeCertificates(config))
@@ -53,7 +60,7 @@ export const makeNodeAccess: Effect.Effect<NodeAccess, never, NodeConfig> = Effe
       }
       return Effect.flatMap(direct, (open) => open({ ...options, host: broker?.host ?? options.host }, handlers))
     })
-  // An older node knows only the secret that the cluster had before a change.
+  // An older node knows only the secret that the cluster had before the secret was changed.
   const secret = config.previousClusterSecret ?? config.clusterSecret ?? "none"
   return { reach, connect, ...(secret === "none" ? {} : { login: nodeLogin(secret) }) }
 })

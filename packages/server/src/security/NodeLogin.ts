@@ -1,15 +1,18 @@
 /**
- * How nodes of an older release, which have no tunnels (`NodeClient`), log in at each other's Kafka listeners: by a name that no user can have, and a password that follows from the
- * secret that they share. What they ask for there is what operators ask for at the admin port, which has a key of its own.
+ * The SASL credentials with which nodes authenticate at each other's Kafka listeners if one runs an older release
+ * without tunnels (`NodeClient`).
+ *
+ * The user name is one that no user can have, and the password is derived from the cluster secret. Nodes use these
+ * connections for the requests that operators make at the admin port, which has its own token.
  */
 import { NODE, type Principal } from "@chronik-effect/core/security/Principal.ts"
 import type { ClientLogin } from "../client/kafka/ClientLogin.ts"
 import { hmac } from "../io/Secret.ts"
 
-/** No login of a client leads to it, and authorizers allow it everything. */
+/** Returns a node's principal. No client can authenticate as it, and authorizers allow it everything. */
 export const nodePrincipal = (nodeId: number): Principal => ({ type: NODE, name: String(nodeId), token: false })
 
-/** With a blank at the beginning: names of users have none there. */
+/** The user name of nodes. It starts with a space, which no real user name does. */
 export const NODE_NAME = " node"
 
 export const nodeLogin = (clusterSecret: Uint8Array): ClientLogin => ({

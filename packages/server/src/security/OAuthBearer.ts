@@ -1,8 +1,9 @@
 /**
- * OAUTHBEARER (RFC 7628): a signed token (JWT) of somebody whose keys are known here, from a file or an address.
+ * SASL/OAUTHBEARER (RFC 7628): authentication with a signed token (JWT). The issuer's keys come from a file or a URL.
  *
- * The client is who the token says (`sub`, or another claim), for as long as the token is valid. A token that is not taken is refused at
- * once. The RFC has a status before, which the client confirms; kafkajs takes that for a success, and no client needs it.
+ * The principal is the token's `sub` claim, or another configured claim, and the session lasts until the token expires.
+ * An invalid token is rejected immediately. The RFC first sends an error status for the client to acknowledge, but
+ * kafkajs mistakes that for success, and no client needs it.
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
@@ -10,9 +11,9 @@ import { Effect } from "effect"
 import { type KeySetOptions, openKeySet, whyNot } from "./KeySet.ts"
 import { type Exchange, type Identity, LoginRefused, type Mechanism, textOf } from "./Mechanism.ts"
 
-/** Whose tokens are taken. */
+/** The settings that determine which tokens are accepted. */
 export interface TokenRules {
-  /** `https://…`, `http://…` or `file:…` of a JSON Web Key Set. */
+  /** The URL of a JSON Web Key Set: `https://…`, `http://…` or `file:…`. */
   readonly keys: string
   readonly keysMaxAgeMs: number
   readonly issuer: string | undefined
@@ -38,7 +39,7 @@ type Check = (token: string) => Promise<Identity>
 
 type Surroundings = Pick<KeySetOptions, "nowMs" | "warn">
 
-/** Node's own cryptography does the work; the library is loaded with the first token. */
+/** Creates the token check. The library uses Node's own cryptography and is loaded when the first token arrives. */
 const makeCheck = async (rules: TokenRules, surroundings: Surroundings): Promise<Check> => {
   const { jwtVerify } = await import("jose")
   const keys = await openKeySet({ ...surroundings, url: rules.keys, refreshMs: rules.keysMaxAgeMs })
@@ -51,10 +52,10 @@ const makeCheck = async (rules: TokenRules, surroundings: Surroundings): Promise
     })
     // RFC 7519, 4.1.3: a receiver that is not among the audiences must reject the token.
     if (rules.audiences.length === 0 && payload.aud !== undefined) {
-      throw new Error("it names an audience, and sasl.oauthbearer.expected.audience is not set")
+      throw new Error("it has an audience, but sasl.oauthbearer.expected.audience is not set")
     }
     const name = payload[rules.nameClaim]
-    if (typeof name !== "string" || name === "") throw new Error(`its claim ${rules.nameClaim} is no name`)
+    if (typeof name !== "string" || name === "") throw new Error(`its claim ${rules.nameClaim} is not a non-empty string`)
     return { principal: userPrincipal(name), expiresMs: payload.exp! * 1_000, holds: () => true }
   }
 }
@@ -73,7 +74,7 @@ class Bearer implements Exchange {
       const [header = "", ...pairs] = textOf(message).split("\u0001")
       const token = pairs.find((pair) => /^auth=bearer /i.test(pair))?.slice("auth=Bearer ".length)
       if (token === undefined || !header.startsWith("n,")) {
-        return yield* refused("its first message is none of OAUTHBEARER")
+        return yield* refused("the client's first message is not valid OAUTHBEARER")
       }
       const found = yield* Effect.result(
         Effect.tryPromise({
@@ -81,18 +82,18 @@ class Bearer implements Exchange {
           catch: (error) => whyNot(error, this.#keys)
         })
       )
-      if (found._tag === "Failure") return yield* refused(`its token is not taken: ${found.failure}`)
+      if (found._tag === "Failure") return yield* refused(`the token was rejected: ${found.failure}`)
       const identity = found.success
       const wanted = /^n,a=([^,]+)/.exec(header)?.[1]
       if (wanted !== undefined && wanted !== identity.principal.name) {
-        return yield* refused(`${identity.principal.name} wanted to be ${wanted}`)
+        return yield* refused(`${identity.principal.name} tried to act as ${wanted}`)
       }
       return { answer: new Uint8Array(0), identity }
     })
 }
 
 const refused = (reason: string) =>
-  new LoginRefused({ message: "Authentication failed: the token is not taken here.", reason })
+  new LoginRefused({ message: "Authentication failed: the token was rejected.", reason })
 
 export const oauthBearer = (rules: TokenRules, surroundings: Surroundings): Mechanism => {
   let check: Promise<Check> | undefined

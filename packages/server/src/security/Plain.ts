@@ -1,4 +1,7 @@
-/** PLAIN (RFC 4616): name and password as they are. Fit for TLS; on another listener whoever listens has both. */
+/**
+ * SASL/PLAIN (RFC 4616): the client sends its user name and password in clear text. Without TLS, an eavesdropper can
+ * read both.
+ */
 import { Effect } from "effect"
 import { LoginRefused, type Mechanism, principalOf, textOf } from "./Mechanism.ts"
 import type { Users } from "./Users.ts"
@@ -6,7 +9,10 @@ import type { Users } from "./Users.ts"
 const WRONG = "Authentication failed: the user name or the password is wrong."
 const refused = (reason: string, message = WRONG) => new LoginRefused({ message, reason })
 
-/** `only`: the listener has its own list of users, and the users of the cluster are not accepted. */
+/**
+ * Creates the mechanism. `only` is set if the listener has its own list of users. The cluster's users are then not
+ * accepted.
+ */
 export const plain = (users: Users, only?: ReadonlyMap<string, string>): Mechanism => ({
   name: "PLAIN",
   begin: () => ({
@@ -15,17 +21,17 @@ export const plain = (users: Users, only?: ReadonlyMap<string, string>): Mechani
         const [authorizationId = "", user = "", password = "", ...rest] = textOf(token).split("\0")
         if (user === "" || password === "" || rest.length > 0) {
           return yield* refused(
-            "it sent no name and password",
-            "Authentication failed: a name and a password are needed."
+            "the client sent no user name or no password",
+            "Authentication failed: a user name and a password are required."
           )
         }
         const found = yield* users.check(user, password)
         if (found === undefined || only?.has(user) === false)
-          return yield* refused(`wrong password, or no user "${user}"`)
+          return yield* refused(`wrong password, or unknown user "${user}"`)
         if (authorizationId !== "" && authorizationId !== user) {
           return yield* refused(
-            `"${user}" wanted to be "${authorizationId}"`,
-            "Authentication failed: nobody can log in as another user."
+            `"${user}" tried to act as "${authorizationId}"`,
+            "Authentication failed: a client cannot act as another user."
           )
         }
         return { answer: new Uint8Array(0), identity: { principal: principalOf(user), holds: found.holds } }

@@ -1,7 +1,8 @@
 /**
- * SCRAM-SHA-256 and -512, the server's side: the client proves that it knows the password, and the server that it knows of it.
+ * The server side of SCRAM-SHA-256 and SCRAM-SHA-512. The client proves that it knows the password, and the server
+ * proves that it has the matching credential.
  *
- * A user that does not exist is asked for a proof like any other, and refused like a wrong password.
+ * An unknown user gets a challenge like any other user, and the same error as for a wrong password.
  */
 import type { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import { parseScramFinal, parseScramFirst, type ScramFirst } from "@chronik-effect/core/security/ScramMessages.ts"
@@ -22,7 +23,7 @@ import type { Claim, Users } from "./Users.ts"
 
 const NONCE_BYTES = 24
 
-/** What the server has said and heard, once it has asked for a proof. */
+/** The state of the exchange after the server has sent its challenge. */
 interface Asked {
   readonly first: ScramFirst
   readonly nonce: string
@@ -56,9 +57,9 @@ class Scram implements Exchange {
 
   #ask(text: string): Effect.Effect<Step | LoginRefused> {
     const first = parseScramFirst(text)
-    if (first === undefined) return Effect.succeed(this.#refused("its first message is none of SCRAM"))
+    if (first === undefined) return Effect.succeed(this.#refused("the client's first message is not valid SCRAM"))
     if (first.authorizationId !== "" && first.authorizationId !== first.user) {
-      return Effect.succeed(this.#refused(`"${first.user}" wanted to be "${first.authorizationId}"`))
+      return Effect.succeed(this.#refused(`"${first.user}" tried to act as "${first.authorizationId}"`))
     }
     return Effect.map(this.#claimOf(first), (claim) => this.#challenge(first, claim))
   }
@@ -82,15 +83,15 @@ class Scram implements Exchange {
 
   #check({ first, nonce, challenge, claim }: Asked, text: string): Step | LoginRefused {
     const final = parseScramFinal(text)
-    // librdkafka before 2.6.1 repeats its own nonce. The proof is made over ours in any case.
+    // librdkafka before 2.6.1 repeats its own nonce. The proof covers the server's nonce in either case.
     if (final === undefined || (final.nonce !== nonce && final.nonce !== first.nonce + nonce)) {
-      return this.#refused("its last message does not fit the first")
+      return this.#refused("the client's final message does not match its first message")
     }
     const said = `${first.bare},${challenge},${final.withoutProof}`
     const { credential, principal, expiresMs, holds } = claim
     const proof = Uint8Array.from(Buffer.from(final.proof, "base64"))
     if (credential === undefined || !provesPassword(this.#mechanism, credential, said, proof)) {
-      return this.#refused(`wrong password, or no user "${first.user}"`)
+      return this.#refused(`wrong password, or unknown user "${first.user}"`)
     }
     const signature = Buffer.from(serverSignature(this.#mechanism, credential, said)).toString("base64")
     const identity: Identity = { principal, expiresMs, holds }

@@ -1,9 +1,10 @@
 /**
- * The users that can log in with a password: those of the metadata log, and those that the broker was started with
- * (`sasl.jaas.config`, as for Kafka's PLAIN).
+ * The users that can authenticate with a password: the users in the metadata log, and the static users from
+ * `sasl.jaas.config` (as for Kafka's PLAIN).
  *
- * One credential serves SCRAM and PLAIN. Deriving a key takes milliseconds of a thread on purpose: one is derived at a time, so that a
- * flood of logins leaves the other threads to the disk, and a password that was right once is recognised by a hash from then on.
+ * One credential serves both SCRAM and PLAIN. Key derivation is deliberately slow and occupies a thread for
+ * milliseconds. Only one key is derived at a time, so that a flood of authentications leaves the other threads free for
+ * disk I/O. Once a password has been verified, it is recognized by a fast hash.
  */
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import {
@@ -23,22 +24,22 @@ import { bytesOf } from "./Mechanism.ts"
 
 export interface Found {
   readonly credential: ScramCredential
-  /** False once the user is gone or has another password. */
+  /** Whether the credential is still valid. False once the user is removed or has a new password. */
   readonly holds: () => boolean
 }
 
-/** Who somebody is if he proves that he knows the secret. Without a credential nobody can. */
+/** The identity that a client gets if it proves that it knows the secret. Without a credential, no proof succeeds. */
 export interface Claim {
   readonly credential: ScramCredential | undefined
   readonly principal: Principal
-  /** In ms since 1970. */
+  /** The expiry time, in Unix milliseconds. */
   readonly expiresMs?: number | undefined
   readonly holds: () => boolean
 }
 
-/** What a delegation token is worth at the moment. */
+/** The settings and the clock for checking delegation tokens. */
 export interface TokenAccess {
-  /** `delegation.token.secret.key`; empty: there are none. */
+  /** `delegation.token.secret.key`. Empty if delegation tokens are disabled. */
   readonly secretKey: string
   readonly nowMs: () => number
 }
@@ -54,14 +55,14 @@ export class Users {
   readonly #tokens: TokenAccess
   readonly #deriving = Semaphore.makeUnsafe(1)
   readonly #secret = runtime.randomBytes(32)
-  /** Of passwords that were right, by the credential that they belong to. */
+  /** The hashes of verified passwords, by credential. */
   readonly #known = new WeakMap<ScramCredential, Uint8Array>()
 
   readonly #saltSecret: Uint8Array
-  /** The result of `#usualIterations`, until the users change. */
+  /** A cache of `#usualIterations`, valid until the users change. */
   readonly #usual = new WeakMap<object, number>()
 
-  /** `fixed`: passwords by user. `saltSecret`: unknown to clients, and the same after a restart. */
+  /** `fixed` holds the static passwords by user. `saltSecret` must be unknown to clients and stable across restarts. */
   constructor(
     image: () => MetadataImage,
     fixed: ReadonlyMap<string, string>,
@@ -74,7 +75,7 @@ export class Users {
     this.#fixed = fixed
   }
 
-  /** Undefined: there is no such user, or none for this mechanism. */
+  /** Returns a user's SCRAM credential, or undefined if the user does not exist or has none for this mechanism. */
   scram(user: string, mechanism: ScramMechanism): Effect.Effect<Found | undefined> {
     return Effect.suspend(() => {
       const password = this.#fixed.get(user)
@@ -94,7 +95,7 @@ export class Users {
     return { credential, holds }
   }
 
-  /** Made when it is asked for first. */
+  /** Returns the credential of a static user. It is derived on first use. */
   #ofFixed(user: string, password: string, mechanism: ScramMechanism): Effect.Effect<ScramCredential> {
     const key = `${mechanism} ${user}`
     const made = this.#fixedCredentials.get(key)
@@ -106,17 +107,24 @@ export class Users {
   }
 
   #derive(mechanism: ScramMechanism, password: string, salt: Uint8Array, iterations: number) {
-    // A login that is interrupted leaves the queue. One that has the thread keeps its permit until the thread is free.
+    // An interrupted authentication leaves the queue. A derivation that is already running keeps its permit until its
+    // thread is free.
     return this.#deriving.withPermits(1)(Effect.uninterruptible(scramCredential(mechanism, password, salt, iterations)))
   }
 
-  /** What a challenge shows for a user without a stored credential. It looks like a stored one, and is the same each time. */
+  /**
+   * Returns the salt and iteration count for a user without a stored credential. They look like stored values and are
+   * the same every time.
+   */
   decoy(user: string, mechanism: ScramMechanism): Pick<ScramCredential, "salt" | "iterations"> {
     const salt = keyedHash(this.#saltSecret, bytesOf(`salt ${mechanism} ${user}`)).slice(0, SALT_BYTES)
     return { salt, iterations: this.#usualIterations() }
   }
 
-  /** The count that most stored credentials have: Kafka's tools and ours have different defaults. */
+  /**
+   * Returns the most common iteration count of the stored credentials. Kafka's tools and chronik-effect's have
+   * different defaults.
+   */
   #usualIterations(): number {
     const { scramUsers } = this.#image()
     const known = this.#usual.get(scramUsers)
@@ -128,7 +136,10 @@ export class Users {
     return usual
   }
 
-  /** Undefined: the name or the password is wrong. The one takes as long as the other. */
+  /**
+   * Verifies a password. Returns undefined for an unknown user or a wrong password, and takes equally long in both
+   * cases.
+   */
   check(user: string, password: string): Effect.Effect<Pick<Found, "holds"> | undefined> {
     return Effect.suspend((): Effect.Effect<Pick<Found, "holds"> | undefined> => {
       const fixed = this.#fixed.get(user)
@@ -153,13 +164,16 @@ export class Users {
     })
   }
 
-  /** Of a delegation token (KIP-48): who logs in with it is its owner, until it ends. */
+  /**
+   * Returns the claim for a delegation token (KIP-48). A client that authenticates with the token acts as its owner
+   * until it expires.
+   */
   token(tokenId: string, mechanism: ScramMechanism): Effect.Effect<Claim> {
     return Effect.suspend((): Effect.Effect<Claim> => {
       const { secretKey, nowMs } = this.#tokens
       const current = () => {
         const token = secretKey === "" ? undefined : this.#image().delegationToken(tokenId)
-        // An older release could issue a token for a node, which no ACL binds.
+        // An older release could issue a token owned by a node. Reject it, because ACLs do not apply to nodes.
         return token === undefined || endOf(token) < nowMs() || token.owner.startsWith(`${NODE}:`) ? undefined : token
       }
       const token = current()
