@@ -57,7 +57,7 @@ export const followRefills = Effect.fnUntraced(function* (directory: string) {
     )
   )
   yield* supervise(
-    { name: "refill", part: "log", waits: { queue: "a metadata change" }, restart: "never" },
+    { name: "rebuild", part: "log", waits: { queue: "a metadata change" }, restart: "never" },
     Effect.andThen(
       Effect.all(each, { concurrency: "unbounded" }),
       Effect.sync(() => health.clear({ kind: "directory-damaged" }))

@@ -33,7 +33,10 @@ import type { Handler } from "./Handler.ts"
 type AskedTopic = CreateTopicsRequest["topics"][number]
 type TopicAnswer = CreateTopicsResponse["topics"][number]
 
-/** The maximum number of concurrent creations per request. The metadata log's queue can hold those of many requests. */
+/**
+ * The maximum number of concurrent creations per request. The metadata store can queue the proposals of many such
+ * requests.
+ */
 const CREATIONS_AT_ONCE = 1_000
 
 export const make = Effect.gen(function* () {

@@ -33,7 +33,10 @@ type Resolved =
   | { readonly topic: TopicImage; readonly answer?: undefined }
   | { readonly topic?: undefined; readonly answer: TopicAnswer }
 
-/** The maximum number of concurrent deletions per request. The metadata log's queue can hold those of many requests. */
+/**
+ * The maximum number of concurrent deletions per request. The metadata store can queue the proposals of many such
+ * requests.
+ */
 const DELETIONS_AT_ONCE = 1_000
 
 export const make = Effect.gen(function* () {

@@ -36,7 +36,10 @@ import type { Handler } from "./Handler.ts"
 type AskedTopic = CreatePartitionsRequest["topics"][number]
 type TopicAnswer = CreatePartitionsResponse["results"][number]
 
-/** The maximum number of concurrent changes per request. The metadata log's queue can hold those of many requests. */
+/**
+ * The maximum number of concurrent changes per request. The metadata store can queue the proposals of many such
+ * requests.
+ */
 const CHANGES_AT_ONCE = 1_000
 
 export const make = Effect.gen(function* () {

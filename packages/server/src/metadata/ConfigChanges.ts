@@ -15,7 +15,10 @@ import { refusalOf } from "./TopicCreation.ts"
 /** The maximum number of resources in a config request. It is enough for all topics of a large cluster. */
 export const RESOURCES_MAX = 10_000
 
-/** The maximum number of concurrent proposals per request. The metadata log's queue can hold those of many requests. */
+/**
+ * The maximum number of concurrent proposals per request. The metadata store can queue the proposals of many such
+ * requests.
+ */
 const PROPOSALS_AT_ONCE = 1_000
 
 export interface ConfigResourceName {

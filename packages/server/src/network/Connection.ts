@@ -135,8 +135,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     }
   }
 
-  // ---- responses out
-  // -------------------------------------------------------------------------------------------------
+  // ---- responses out ------------------------------------------------------------------------------------------------
 
   answer(request: IncomingRequest, parts: ReadonlyArray<Uint8Array>, leases: ReadonlyArray<Lease> | undefined): void {
     assert(request.state === RequestState.PENDING, "a request must get exactly one response")
@@ -230,8 +229,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     this.handler.admitted(this)
   }
 
-  // ---- backpressure
-  // --------------------------------------------------------------------------------------------------
+  // ---- backpressure -------------------------------------------------------------------------------------------------
 
   mayHandle(): boolean {
     const { limits } = this.traffic
@@ -314,8 +312,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
   /** Called when the TLS handshake has failed. */
   readonly onInsecure = (reason: string): void => this.close(reason === "" ? null : reason)
 
-  // ---- closing
-  // -------------------------------------------------------------------------------------------------------
+  // ---- closing ------------------------------------------------------------------------------------------------------
 
   /** Called when the client has closed its half of the connection. */
   readonly onEnd = (): void => this.close(null)

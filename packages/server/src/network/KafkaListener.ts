@@ -241,7 +241,7 @@ class Connections implements ConnectionHandler {
 
   private refuse(socket: NetSocket, reason: string): void {
     this.traffic.stats.connectionsRefused++
-    if (reason !== "") this.traffic.warn("refused", `Rejected a connection from ${socket.remoteAddress}: ${reason}`)
+    if (reason !== "") this.traffic.warn("rejected", `Rejected a connection from ${socket.remoteAddress}: ${reason}`)
     socket.destroy()
   }
 

@@ -47,7 +47,7 @@ export class RequestHeader {
 
   /** Parses a header. Returns an error message, or undefined on success. */
   read(bytes: Uint8Array, start: number, end: number): string | undefined {
-    if (end - start < 10) return `its ${end - start} bytes are too few for a request header`
+    if (end - start < 10) return `its ${end - start} bytes are too short for a request header`
     this.apiKey = int16(bytes, start)
     this.apiVersion = int16(bytes, start + 2)
     this.correlationId =

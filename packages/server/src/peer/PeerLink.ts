@@ -162,7 +162,7 @@ export class PeerLink implements Turnable {
       const connected = yield* Effect.result(
         this.connect({
           data: (bytes) => take(frames, bytes, end),
-          closed: (reason) => end(`The connection was closed: ${reason}.`)
+          closed: (reason) => end(`The connection ended: ${reason}.`)
         })
       )
       if (connected._tag === "Failure") {

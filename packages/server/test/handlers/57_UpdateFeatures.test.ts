@@ -68,7 +68,7 @@ describe("UpdateFeatures", () => {
         expect(yield* reasonFor("group.version", -1)).toMatch(/less than 0/)
         expect(yield* reasonFor("group.version", 0)).toMatch(/without setting the upgrade type/)
         expect(yield* reasonFor("group.version", 1, 4)).toMatch(/upgrade type/)
-        expect(yield* reasonFor("metadata.version", 29, SAFE_DOWNGRADE)).toMatch(/stays at 30/)
+        expect(yield* reasonFor("metadata.version", 29, SAFE_DOWNGRADE)).toMatch(/fixed at 30/)
       })
     )
   )

@@ -219,7 +219,7 @@ describe("snapshots", () => {
         for (const name of disk.list("/data/wal")) disk.remove(`/data/wal/${name}`)
         flipByte(disk, `${SNAPSHOTS}/${snapshotNames(disk).at(-1)}`, 40)
         const refused = yield* Effect.flip(startNode(disk))
-        expect((refused as { message: string }).message).toContain(`entries 1 to ${HISTORY.length + 1} are in no whole`)
+        expect((refused as { message: string }).message).toContain(`entries 1 to ${HISTORY.length + 1} are neither in`)
       })
     )
   )
@@ -253,7 +253,7 @@ describe("snapshots", () => {
         for (const name of snapshotNames(disk)) flipByte(disk, `${SNAPSHOTS}/${name}`, 40)
         const refused = yield* Effect.flip(startNode(disk))
         expect(refused).toMatchObject({ _tag: "MetadataUnreadable" })
-        expect(String((refused as { message: string }).message)).toMatch(/entries 1 to \d+ are in no whole snapshot/)
+        expect(String((refused as { message: string }).message)).toMatch(/entries 1 to \d+ are neither in an intact snapshot/)
       })
     )
   )
@@ -266,7 +266,7 @@ describe("snapshots", () => {
       yield* settleAll(node)
       yield* node.close
       const refused = yield* Effect.flip(startNode(disk, { clusterId: "other" }))
-      expect((refused as { message: string }).message).toContain("belongs to the cluster test-cluster")
+      expect((refused as { message: string }).message).toContain("belongs to cluster test-cluster")
     })
   )
 
@@ -324,7 +324,7 @@ describe("the quorum of one", () => {
       yield* node.close
       const refused = yield* Effect.flip(startNode(disk, { self: { node: 1, directoryId: "directory-2" } }))
       expect(refused).toMatchObject({ _tag: "MetadataUnreadable" })
-      expect((refused as { message: string }).message).toContain("belongs to 1 (directory-1)")
+      expect((refused as { message: string }).message).toContain("has the members 1 (directory-1)")
     })
   )
 

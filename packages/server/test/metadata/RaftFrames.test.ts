@@ -65,6 +65,6 @@ describe("frames of the metadata log", () => {
   it("of an unknown kind are a defect", () => {
     const bytes = new Uint8Array(17)
     bytes[16] = 9
-    expect(() => readEntryFrame(bytes, 0, 17)).toThrow("has a kind that is known, not 9")
+    expect(() => readEntryFrame(bytes, 0, 17)).toThrow("has the unknown kind 9")
   })
 })

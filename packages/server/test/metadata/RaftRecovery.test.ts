@@ -136,16 +136,16 @@ describe("recovery", () => {
   it.effect("refuses a gap, and says which entries are missing", () =>
     Effect.gen(function* () {
       const refused = yield* Effect.flip(recover([vote(1), ...entries(6, 8, 1)], [[2, 1]]))
-      expect(refused.message).toContain("entries 3 to 5 are in no whole snapshot")
+      expect(refused.message).toContain("entries 3 to 5 are neither in an intact snapshot")
     })
   )
 
   it.effect("refuses entries of a term that no vote was kept of", () =>
     Effect.gen(function* () {
       const refused = yield* Effect.flip(recover([vote(2), ...entries(1, 2, 2), entry(3, 5)]))
-      expect(refused.message).toContain("entries of term 5, and the last vote in the write-ahead log is of term 2")
+      expect(refused.message).toContain("entries from term 5, but the last vote in the write-ahead log is from term 2")
       const bySnapshot = yield* Effect.flip(recover([vote(2)], [[7, 3]]))
-      expect(bySnapshot.message).toContain("entries of term 3")
+      expect(bySnapshot.message).toContain("entries from term 3")
     })
   )
 
@@ -161,7 +161,7 @@ describe("recovery", () => {
   it.effect("two votes in one term are a defect", () =>
     Effect.gen(function* () {
       const exit = yield* Effect.exit(recover([vote(2), vote(2, OTHER)]))
-      expect(String(exit)).toContain("never taken back within its term")
+      expect(String(exit)).toContain("must never change within its term")
       const repeated = yield* recover([vote(2), vote(2)])
       expect(repeated.voteAddress).toBe(100)
     })

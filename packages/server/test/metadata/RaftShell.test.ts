@@ -330,7 +330,7 @@ describe("a snapshot", () => {
     wal.sync()
     shell.durable()
     expect(shell.headerAt(3)).toEqual({ term: 1, configuration: BOOTSTRAP })
-    expect(() => shell.headerAt(5)).toThrow("of what has been applied")
+    expect(() => shell.headerAt(5)).toThrow("must cover only applied entries")
     shell.snapshotSaved(3, 100)
     expect(shell.places.lastBelow(100_000)).toBe(4)
     expect(shell.places.lastBelow(wal.addressOf(4))).toBe(undefined)

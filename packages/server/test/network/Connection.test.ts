@@ -181,7 +181,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     }
     await until("one is closed", () => listener.stats.closedStuck >= 1)
     await until("the bound holds", () => listener.stats.outputBytes <= 24 * MIB)
-    await until("it is logged", () => logged.some((line) => line.includes("does not read")))
+    await until("it is logged", () => logged.some((line) => line.includes("is not reading its responses")))
     const other = await connect()
     other.send(requestFrame(1, Command.ANSWER))
     await until("others are served", () => other.answers.length === 1)
@@ -225,8 +225,8 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     await until("it is seen", () => handler.held.length === 1)
     const request = handler.seen[0]!
     request.respond([answerFrame(1)])
-    expect(() => request.respond([answerFrame(1)])).toThrow("answered exactly once")
-    expect(() => request.release()).toThrow("once for each retain")
+    expect(() => request.respond([answerFrame(1)])).toThrow("exactly one response")
+    expect(() => request.release()).toThrow("once per retain")
     await until("it is answered", () => client.answers.length === 1)
   })
 })

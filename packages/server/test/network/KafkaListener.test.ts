@@ -86,7 +86,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     good.send(requestFrame(5, Command.ANSWER))
     await until("the good one is served", () => good.answers.length === 1)
     expect(listener.stats.closedMalformed).toBe(rubbish.length)
-    await until("some are logged", () => logged.filter((line) => line.includes("was closed")).length > 0)
+    await until("some are logged", () => logged.filter((line) => line.includes("Closed connection")).length > 0)
     expect(logged.length).toBeLessThan(rubbish.length)
   })
 
@@ -173,7 +173,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("the small one is served", () => other.answers.length === 1)
     await until("the one that goes on is served", () => halves[3]!.answers.length === 1)
     expect(listener.stats.closedStuck).toBeGreaterThan(0)
-    await until("it is logged", () => logged.some((line) => line.includes("does not send")))
+    await until("it is logged", () => logged.some((line) => line.includes("does not finish sending")))
   })
 
   it("closes idle connections, and not those that wait for an answer", async () => {

@@ -266,7 +266,7 @@ describe("peers", () => {
       stranger.on("error", () => {})
       stranger.resume()
       await closed
-      expect(two.log.join()).toContain("does not speak the protocol")
+      expect(two.log.join()).toContain("does not use the chronik-effect peer protocol")
       one.reach([2, two])
       await one.until(() => one.connected.length === 1)
     })
@@ -281,7 +281,7 @@ describe("peers", () => {
       if (address === null || typeof address === "string") throw new Error("no port")
       one.peers.reach([{ node: 2, host: "127.0.0.1", port: address.port }])
       await one.until(() =>
-        one.log.some((line) => line.includes("takes the connection") || line.includes("says nothing"))
+        one.log.some((line) => line.includes("did not respond to the handshake"))
       )
     })
     mute.close()
