@@ -23,7 +23,9 @@ export const proposeSecurity = (store: MetadataStore["Service"], command: Securi
     if (old.length > 0) {
       return Effect.succeed({
         errorCode: ErrorCode.UNSUPPORTED_VERSION,
-        message: `Node ${old.join(", ")} runs a release that does not support this change. Upgrade it, or remove it ` + "from the cluster."
+        message:
+          `Node ${old.join(", ")} runs a release that does not support this change. Upgrade it, or remove it ` +
+          "from the cluster."
       })
     }
     return store.propose(command).pipe(

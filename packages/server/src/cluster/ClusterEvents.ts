@@ -52,7 +52,8 @@ const tellNode = (events: EventLog, before: BrokerImage | undefined, now: Broker
     const again = before === undefined ? "has joined" : "has restarted"
     events.add("node-started", `Node ${subject} ${again}.`, { subject })
   } else if (before.fenced !== now.fenced) {
-    if (now.fenced) events.add("node-lost", `Node ${subject} is down. Other nodes take over the partitions that it led.`, { subject })
+    if (now.fenced)
+      events.add("node-lost", `Node ${subject} is down. Other nodes take over the partitions that it led.`, { subject })
     else events.add("node-back", `Node ${subject} is up again.`, { subject })
   }
 }

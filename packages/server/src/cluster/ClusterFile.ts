@@ -34,14 +34,22 @@ export class ClusterFileRefused extends Data.TaggedError("ClusterFileRefused")<{
     if (this.recovering === true) {
       return `${this.path} shows that "chronik-effect cluster recover --execute" was interrupted. Run it again, then start the node.`
     }
-    return `Cannot read ${this.path}. Restore it, or start the node with an empty data directory so that it joins as ` + "a new node."
+    return (
+      `Cannot read ${this.path}. Restore it, or start the node with an empty data directory so that it joins as ` +
+      "a new node."
+    )
   }
 }
 
 /** The cluster has rejected this process or its data directory. */
 export class NodeRefused extends Data.TaggedError("NodeRefused")<{ readonly directory: string }> {
   override get message() {
-    return `The cluster rejected this node: another process is running with the same node id, or ${this.directory} is ` + "an outdated copy. Stop the duplicate process, if any, and start this node with an empty data directory. " + "If the directory was empty, correct this host's clock and empty the directory again: its creation time " + "must be later than that of the directory it replaces."
+    return (
+      `The cluster rejected this node: another process is running with the same node id, or ${this.directory} is ` +
+      "an outdated copy. Stop the duplicate process, if any, and start this node with an empty data directory. " +
+      "If the directory was empty, correct this host's clock and empty the directory again: its creation time " +
+      "must be later than that of the directory it replaces."
+    )
   }
 }
 
@@ -51,7 +59,10 @@ export class NodeRemoved extends Data.TaggedError("NodeRemoved")<{
   readonly node: number
 }> {
   override get message() {
-    return `Node ${this.node} was removed from its cluster. To add it again, run "chronik-effect cluster add-node ` + `${this.node}" against the cluster, and start the node with a data directory other than ${this.directory}.`
+    return (
+      `Node ${this.node} was removed from its cluster. To add it again, run "chronik-effect cluster add-node ` +
+      `${this.node}" against the cluster, and start the node with a data directory other than ${this.directory}.`
+    )
   }
 }
 

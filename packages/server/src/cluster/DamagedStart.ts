@@ -24,7 +24,10 @@ export class RefillRefused extends Data.TaggedError("RefillRefused")<{
   readonly reason: string
 }> {
   override get message() {
-    return `${this.damage} This node cannot be rebuilt from the cluster, so its files stay in place. ${this.reason} ` + "To discard the data that only this node has, start it with an empty data directory."
+    return (
+      `${this.damage} This node cannot be rebuilt from the cluster, so its files stay in place. ${this.reason} ` +
+      "To discard the data that only this node has, start it with an empty data directory."
+    )
   }
 }
 
@@ -34,7 +37,8 @@ const PAUSE_MS = 200
 
 const waiting = (reason: string): Obstacle => ({ reason, isFinal: false })
 const NO_CONTROLLER = waiting(
-  "No controller has responded. Check that a majority of the voters, not counting this node, is up and runs " + "this release, and that --peer lists them. Then start this node again."
+  "No controller has responded. Check that a majority of the voters, not counting this node, is up and runs " +
+    "this release, and that --peer lists them. Then start this node again."
 )
 
 /**

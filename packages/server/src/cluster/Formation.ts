@@ -78,7 +78,11 @@ export class Formation extends Context.Service<
  */
 export class NodeMissed extends Data.TaggedError("NodeMissed")<{ readonly node: number; readonly by: number }> {
   override get message() {
-    return `Node ${this.by} of a running cluster expects node ${this.node} at this address, but with an empty data ` + `directory this node would create a second cluster. To join, add --peer ${this.by}@HOST:PORT. To create a ` + "new cluster, stop the old cluster's nodes first."
+    return (
+      `Node ${this.by} of a running cluster expects node ${this.node} at this address, but with an empty data ` +
+      `directory this node would create a second cluster. To join, add --peer ${this.by}@HOST:PORT. To create a ` +
+      "new cluster, stop the old cluster's nodes first."
+    )
   }
 }
 
@@ -192,7 +196,10 @@ const beginsAnother = ({ founders }: PeerIdentity, voters: ReadonlyArray<number>
 
 const waitsFor = (missing: ReadonlyArray<number>, apart: PeerIdentity | undefined): string => {
   if (apart !== undefined) {
-    return `Node ${apart.node} is creating a cluster of nodes ${apart.founders?.join(", ")}, and this node is waiting ` + "to join it. To create a cluster together, nodes need the same --peer list."
+    return (
+      `Node ${apart.node} is creating a cluster of nodes ${apart.founders?.join(", ")}, and this node is waiting ` +
+      "to join it. To create a cluster together, nodes need the same --peer list."
+    )
   }
   return missing.length === 0
     ? "Waiting to be added to a cluster."

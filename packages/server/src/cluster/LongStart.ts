@@ -22,10 +22,14 @@ export const explainLongStart = Effect.fnUntraced(function* (
   const away = others.filter((node) => !isConnected(node))
   if (oneWay.length > 0) {
     yield* Effect.logWarning(
-      `This node can connect to ${named(oneWay)} but receives no connection in return, so it cannot serve ` + "clients. If this node's address has changed, update --peer on every node that lists the old address, " + "and restart those nodes."
+      `This node can connect to ${named(oneWay)} but receives no connection in return, so it cannot serve ` +
+        "clients. If this node's address has changed, update --peer on every node that lists the old address, " +
+        "and restart those nodes."
     )
   } else if (away.length > 0) {
-    yield* Effect.logInfo(`This node will serve clients when a majority of the voters is up. Still waiting for ${named(away)}.`)
+    yield* Effect.logInfo(
+      `This node will serve clients when a majority of the voters is up. Still waiting for ${named(away)}.`
+    )
   }
   yield* registered
 })

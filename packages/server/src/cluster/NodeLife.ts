@@ -103,7 +103,8 @@ const NO_CONTROLLER: Problem = {
 const STALE_METADATA: Problem = {
   kind: "no-controller",
   message:
-    "This node cannot follow the controller until its disk accepts writes again, so it directs clients to " + "other nodes."
+    "This node cannot follow the controller until its disk accepts writes again, so it directs clients to " +
+    "other nodes."
 }
 
 interface LifeParts {
@@ -344,7 +345,8 @@ const make = Effect.fnUntraced(function* () {
   const peers = yield* Peers
   const { broker } = yield* NodeConfig
   const { shared } = metadata
-  if (shared === undefined || replication === undefined) return yield* Effect.die("a cluster node must have a shared metadata log and replication")
+  if (shared === undefined || replication === undefined)
+    return yield* Effect.die("a cluster node must have a shared metadata log and replication")
   const random = new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))
   const { acquaintance, removed } = yield* makeParticipants(shared)
   const { own } = acquaintance

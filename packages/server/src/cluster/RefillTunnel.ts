@@ -80,5 +80,7 @@ export const askAboutRefill = (
   }).pipe(
     Effect.scoped,
     Effect.timeout(RESPONSE_MS),
-    Effect.catch((error) => Effect.as(Effect.logDebug(`Node ${node} did not respond to a rebuild request`, error), undefined))
+    Effect.catch((error) =>
+      Effect.as(Effect.logDebug(`Node ${node} did not respond to a rebuild request`, error), undefined)
+    )
   )

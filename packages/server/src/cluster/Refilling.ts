@@ -52,7 +52,8 @@ export const followRefills = Effect.fnUntraced(function* (directory: string) {
   const each = oldIds.map((id) =>
     Effect.catch(followRefill(directory, id), ({ message }) =>
       Effect.logWarning(
-        `Cannot clean up after the rebuild. ${message} When the cluster is healthy, delete ` + `${filesOf(disk, directory, id)} and ${noteName(id)}.`
+        `Cannot clean up after the rebuild. ${message} When the cluster is healthy, delete ` +
+          `${filesOf(disk, directory, id)} and ${noteName(id)}.`
       )
     )
   )
@@ -75,7 +76,9 @@ const followRefill = Effect.fnUntraced(function* (directory: string, oldId: stri
   const text = new TextDecoder().decode(yield* attemptDisk(() => readWhole(disk, path)))
   const note = yield* Schema.decodeUnknownEffect(Schema.fromJsonString(RefillNote))(text)
   const files = filesOf(disk, directory, oldId)
-  const message = `${note.damage} The node is being rebuilt from the other nodes. Its old files stay in ${files} until every ` + "replica is copied."
+  const message =
+    `${note.damage} The node is being rebuilt from the other nodes. Its old files stay in ${files} until every ` +
+    "replica is copied."
   health.report({ kind: "directory-damaged", message })
   const kept = (yield* awaitEnd(note)) === "whole" ? yield* deleteDamaged(directory, oldId) : [files]
   yield* attemptDisk(() => {

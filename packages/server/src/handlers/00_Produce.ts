@@ -119,7 +119,8 @@ const NOT_ENROLLED: ReadonlyMap<ErrorCode, string> = new Map([
   [ErrorCode.INVALID_TXN_STATE, "The partition was not added to the producer's transaction."],
   [
     ErrorCode.NOT_ENOUGH_REPLICAS,
-    "The transaction coordinator cannot currently verify that the partition was added to the transaction. Send " + "the records again."
+    "The transaction coordinator cannot currently verify that the partition was added to the transaction. Send " +
+      "the records again."
   ]
 ])
 
@@ -449,7 +450,8 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
   #closeUnanswered(): void {
     const { clientId, connection } = this.#request
     connection.close(
-      `a produce request with acks=0 from client ${clientId ?? "(unnamed)"} failed with ` + `${errorName(this.#failed)}; closing the connection is the only way to notify the client`
+      `a produce request with acks=0 from client ${clientId ?? "(unnamed)"} failed with ` +
+        `${errorName(this.#failed)}; closing the connection is the only way to notify the client`
     )
   }
 

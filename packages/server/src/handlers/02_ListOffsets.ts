@@ -177,7 +177,9 @@ const listOne = (partition: Partition, asked: Asked, committedOnly: boolean): Ef
     }),
     Effect.catchCause((cause) =>
       Effect.as(
-        Effect.logError(`A timestamp lookup in ${partition.topic}-${partition.partition} failed: ${Cause.pretty(cause)}`),
+        Effect.logError(
+          `A timestamp lookup in ${partition.topic}-${partition.partition} failed: ${Cause.pretty(cause)}`
+        ),
         refused(asked.partitionIndex, ErrorCode.KAFKA_STORAGE_ERROR)
       )
     )

@@ -147,7 +147,9 @@ const refused = (name: string, refusal: Refusal): TopicAnswer => ({
 const notServing = (name: string, timeoutMs: number): TopicAnswer =>
   refused(name, {
     errorCode: ErrorCode.REQUEST_TIMED_OUT,
-    message: `The topic was created, but not all of its partitions were ready after ${timeoutMs} ms. Refresh the ` + "topic's metadata."
+    message:
+      `The topic was created, but not all of its partitions were ready after ${timeoutMs} ms. Refresh the ` +
+      "topic's metadata."
   })
 
 const created = (command: CreateTopic, broker: BrokerConfig): TopicAnswer => ({

@@ -12,7 +12,8 @@ import { Effect } from "effect"
 import type { Handler } from "./Handler.ts"
 
 const MESSAGE =
-  "No SASL authentication is in progress: this listener does not use SASL, or the connection is already " + "authenticated."
+  "No SASL authentication is in progress: this listener does not use SASL, or the connection is already " +
+  "authenticated."
 
 export const make = Effect.sync(
   (): Handler<SaslAuthenticateRequest, SaslAuthenticateResponse> => ({

@@ -103,7 +103,8 @@ const noteFewer = (store: MetadataStore["Service"], name: string, replicas: Read
 const NONE: Verdict = { errorCode: ErrorCode.NONE, errorMessage: null }
 const reasonOf = (errorCode: ErrorCode): string =>
   errorCode === ErrorCode.REQUEST_TIMED_OUT
-    ? "No controller accepted the request in time, but one may still do so. List the reassignments in progress " + "before you retry."
+    ? "No controller accepted the request in time, but one may still do so. List the reassignments in progress " +
+      "before you retry."
     : "The controller rejected the request."
 const refused = (errorCode: ErrorCode, errorMessage: string): Verdict => ({ errorCode, errorMessage })
 
@@ -154,15 +155,20 @@ const judge = (
 
 /** Returns the error for a cancellation that would change nothing, or that the controller would undo immediately. */
 const notCancellable = (image: MetadataImage, partition: PartitionImage, wanted: number): Verdict | undefined => {
-  if (!isMoving(partition)) return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "The partition has no reassignment in progress.")
+  if (!isMoving(partition))
+    return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "The partition has no reassignment in progress.")
   const original = originalOf(partition)
   if (isThere(partition, original)) {
-    return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, `The partition is already returning to its original replicas ${original}.`)
+    return refused(
+      ErrorCode.NO_REASSIGNMENT_IN_PROGRESS,
+      `The partition is already returning to its original replicas ${original}.`
+    )
   }
   const cannot = (reason: string) =>
     refused(
       ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-      `The partition cannot return to its original replicas ${original}: ${reason}. Reassign it to the ` + "replicas that you want instead."
+      `The partition cannot return to its original replicas ${original}: ${reason}. Reassign it to the ` +
+        "replicas that you want instead."
     )
   const gone = original.find((node) => !image.brokers.has(node) || isLeaving(image, node))
   if (gone !== undefined) return cannot(`node ${gone} is being removed or has been removed`)
@@ -197,7 +203,8 @@ const factorChanged = (
   if (mayChangeFactor || replicas.length === now.length) return undefined
   return refused(
     ErrorCode.INVALID_REPLICATION_FACTOR,
-    `The replication factor would change from ${now.length} to ${replicas.length}, but the request does not ` + "allow that."
+    `The replication factor would change from ${now.length} to ${replicas.length}, but the request does not ` +
+      "allow that."
   )
 }
 
@@ -208,4 +215,7 @@ const isThere = (partition: PartitionImage, replicas: ReadonlyArray<number>): bo
 
 const isMoving = ({ target }: PartitionImage): boolean => target.length > 0
 
-const NOT_HERE = refused(ErrorCode.INVALID_REQUEST, "This node cannot reassign replicas because it is not part of a cluster.")
+const NOT_HERE = refused(
+  ErrorCode.INVALID_REQUEST,
+  "This node cannot reassign replicas because it is not part of a cluster."
+)

@@ -50,7 +50,9 @@ export const make = (features: ReadonlyArray<Feature> = FEATURES) =>
           Effect.timeoutOrElse({
             duration: timeoutMs,
             orElse: () =>
-              Effect.succeed(answer(featureUpdates, ErrorCode.REQUEST_TIMED_OUT, "Timed out waiting for the metadata log."))
+              Effect.succeed(
+                answer(featureUpdates, ErrorCode.REQUEST_TIMED_OUT, "Timed out waiting for the metadata log.")
+              )
           }),
           Effect.catch((error) => Effect.succeed(answer(featureUpdates, ErrorCode.REQUEST_TIMED_OUT, error.message)))
         )

@@ -37,7 +37,9 @@ export const make = Effect.gen(function* () {
             requireMemberId: apiVersion >= MEMBER_ID_MANDATORY_FROM,
             uuid: groups.kafkaUuid()
           })
-        : Effect.succeed(consumerHeartbeatError(ErrorCode.UNSUPPORTED_VERSION, "The consumer group protocol is disabled."))
+        : Effect.succeed(
+            consumerHeartbeatError(ErrorCode.UNSUPPORTED_VERSION, "The consumer group protocol is disabled.")
+          )
       return Effect.map(answer, ({ _tag, assignment, ...result }) => ({
         throttleTimeMs: 0,
         ...result,

@@ -79,7 +79,8 @@ const make = Effect.fnUntraced(function* <E, R>(handlers: Effect.Effect<Handlers
 })
 
 const unserved = (request: Request, what: string): string =>
-  `${what}, requested by client ${request.clientId ?? "(unnamed)"}, is not supported; ApiVersions lists the ` + "supported APIs and versions"
+  `${what}, requested by client ${request.clientId ?? "(unnamed)"}, is not supported; ApiVersions lists the ` +
+  "supported APIs and versions"
 
 /**
  * Returns a hint for a version that is too old. Many clients have a copied setting that pins an old broker version, and
@@ -87,7 +88,8 @@ const unserved = (request: Request, what: string): string =>
  */
 const olderBrokers = (api: AnyHandler["api"], version: number): string =>
   version >= 0 && version < api.maxVersion
-    ? ". Kafka 4 does not support it either: use a newer client, or remove the client setting that pins an older " + "broker version (api_version, broker.version.fallback, protocolVersion)"
+    ? ". Kafka 4 does not support it either: use a newer client, or remove the client setting that pins an older " +
+      "broker version (api_version, broker.version.fallback, protocolVersion)"
     : ""
 
 /**

@@ -86,7 +86,9 @@ const NO_RECORDS: RefusedBatch = {
 const UNFOLDS_TOO_FAR: RefusedBatch = {
   beforeLog: false,
   errorCode: ErrorCode.MESSAGE_TOO_LARGE,
-  message: `The batches in this request decompress to more than ${REQUEST_UNFOLDED_BYTES_MAX} bytes. Send fewer batches ` + "per request.",
+  message:
+    `The batches in this request decompress to more than ${REQUEST_UNFOLDED_BYTES_MAX} bytes. Send fewer batches ` +
+    "per request.",
   recordErrors: []
 }
 

@@ -80,7 +80,8 @@ export const tooManyResources = (
         errorCode: ErrorCode.INVALID_REQUEST,
         errorMessage:
           i === 0
-            ? `A request may list at most ${RESOURCES_MAX} resources, but this request lists ` + `${resources.length}. Split it.`
+            ? `A request may list at most ${RESOURCES_MAX} resources, but this request lists ` +
+              `${resources.length}. Split it.`
             : null
       }))
 

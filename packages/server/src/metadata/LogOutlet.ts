@@ -187,7 +187,9 @@ export class Outlet implements ShellPorts {
     if (refusedSnapshot === undefined || leader === undefined || term === this.#refusedInTerm) return
     this.#refusedInTerm = term
     this.#peers?.report(
-      `This node cannot follow the metadata log: it needs the snapshot of node ${leader.node}, which is ` + `${mebibytes(refusedSnapshot.bytes)}, but the limit is ${mebibytes(refusedSnapshot.bytesMax)}. Delete ` + "unneeded topics, ACLs or configs. The node resumes automatically once a snapshot is small enough."
+      `This node cannot follow the metadata log: it needs the snapshot of node ${leader.node}, which is ` +
+        `${mebibytes(refusedSnapshot.bytes)}, but the limit is ${mebibytes(refusedSnapshot.bytesMax)}. Delete ` +
+        "unneeded topics, ACLs or configs. The node resumes automatically once a snapshot is small enough."
     )
   }
 

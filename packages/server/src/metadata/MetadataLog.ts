@@ -297,7 +297,9 @@ const refuseOthers = (raft: Raft, self: Member): Effect.Effect<void, MetadataUnr
     : "Restore the metadata folder that belongs to this data directory"
   return Effect.fail(
     new MetadataUnreadable({
-      message: `The metadata log has the members ${named}, but this is the standalone node ${self.node} ` + `(${self.directoryId}). ${advice}.`
+      message:
+        `The metadata log has the members ${named}, but this is the standalone node ${self.node} ` +
+        `(${self.directoryId}). ${advice}.`
     })
   )
 }

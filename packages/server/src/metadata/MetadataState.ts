@@ -53,7 +53,9 @@ export type Event =
 export const timedOut = (timeoutMs: number): MetadataError =>
   new MetadataError({
     reason: "timeout",
-    message: `The metadata log did not commit the change within ${timeoutMs} ms. It may still be committed, so check ` + "before you retry."
+    message:
+      `The metadata log did not commit the change within ${timeoutMs} ms. It may still be committed, so check ` +
+      "before you retry."
   })
 
 /** The state that the store's fiber owns. Other fibers read only the image. */
@@ -276,7 +278,10 @@ const stoppedError = (reason: string): MetadataError =>
   new MetadataError({ reason: "stopped", message: `The metadata log no longer accepts changes: ${reason}.` })
 
 const notLeader = (): MetadataError =>
-  new MetadataError({ reason: "not-leader", message: "This node is no longer the leader of the metadata log. Try again." })
+  new MetadataError({
+    reason: "not-leader",
+    message: "This node is no longer the leader of the metadata log. Try again."
+  })
 
 const tooLarge = (waiter: Waiter): MetadataError =>
   new MetadataError({

@@ -282,10 +282,15 @@ const recoveredImage = (
     try: () => {
       const { snapshot, entries } = log.takeRecovered()
       let image = snapshot === undefined ? emptyImage(clusterId) : decodeSnapshot(snapshot.payload)
-      assert(snapshot === undefined || image.offset === snapshot.endOffset, "a snapshot's image must match its end offset")
+      assert(
+        snapshot === undefined || image.offset === snapshot.endOffset,
+        "a snapshot's image must match its end offset"
+      )
       if (image.clusterId !== clusterId) {
         throw new MetadataUnreadable({
-          message: `The metadata snapshot belongs to cluster ${image.clusterId}, but this data directory belongs to ` + `cluster ${clusterId}. Restore the metadata folder that belongs to this data directory.`
+          message:
+            `The metadata snapshot belongs to cluster ${image.clusterId}, but this data directory belongs to ` +
+            `cluster ${clusterId}. Restore the metadata folder that belongs to this data directory.`
         })
       }
       for (const entry of entries) image = applyEntry(image, entry).image

@@ -79,7 +79,10 @@ export const recoverLog: (
   let { hardState } = frames
   if (lastTerm > hardState.term) {
     if (!options.isAlone) return yield* voteLost(lastTerm, hardState.term)
-    yield* Effect.logWarning(`The vote of term ${lastTerm} is missing from the write-ahead log. The node continues because it is the ` + "only voter.")
+    yield* Effect.logWarning(
+      `The vote of term ${lastTerm} is missing from the write-ahead log. The node continues because it is the ` +
+        "only voter."
+    )
     hardState = { term: lastTerm, vote: null }
   }
   return {
@@ -157,12 +160,14 @@ const unreadable = (damage: string, advice: string): Effect.Effect<never, Metada
 
 const lost = (from: number, end: number): Effect.Effect<never, MetadataUnreadable> =>
   unreadable(
-    `The metadata log is damaged: entries ${from} to ${end - 1} are neither in an intact snapshot nor in the ` + "write-ahead log.",
+    `The metadata log is damaged: entries ${from} to ${end - 1} are neither in an intact snapshot nor in the ` +
+      "write-ahead log.",
     "Restore the metadata folder of the data directory from a backup, or start with an empty data directory."
   )
 
 const voteLost = (entryTerm: number, term: number): Effect.Effect<never, MetadataUnreadable> =>
   unreadable(
-    `The metadata log is damaged: it has entries from term ${entryTerm}, but the last vote in the write-ahead ` + `log is from term ${term}.`,
+    `The metadata log is damaged: it has entries from term ${entryTerm}, but the last vote in the write-ahead ` +
+      `log is from term ${term}.`,
     "Restore the whole data directory from a backup, or start with an empty data directory."
   )

@@ -369,10 +369,7 @@ export class RaftShell {
    */
   #put(write: Write): number {
     const { hardState, snapshot, entries, sequence } = write
-    assert(
-      hardState !== undefined || snapshot !== undefined || entries.length > 0,
-      "a write must not be empty"
-    )
+    assert(hardState !== undefined || snapshot !== undefined || entries.length > 0, "a write must not be empty")
     assert(sequence > 0, "a write's sequence must be positive, because 0 requests no notification from the WAL")
     let end = -1
     if (hardState !== undefined && !this.#voteWritten) {

@@ -72,7 +72,10 @@ const codeOf = (error: MetadataError): ErrorCode => {
 const failureOf = (errorCode: ErrorCode, timeoutMs: number): MetadataError => {
   if (errorCode === ErrorCode.REQUEST_TIMED_OUT) return timedOut(timeoutMs)
   if (errorCode === ErrorCode.POLICY_VIOLATION) {
-    return new MetadataError({ reason: "too-large", message: "The change is too large for one metadata log entry. Split it." })
+    return new MetadataError({
+      reason: "too-large",
+      message: "The change is too large for one metadata log entry. Split it."
+    })
   }
   return new MetadataError({ reason: "busy", message: "Too many metadata changes are waiting. Try again later." })
 }

@@ -68,7 +68,8 @@ export const changeStanding = (
             Effect.succeed(
               told(
                 ErrorCode.REQUEST_TIMED_OUT,
-                `The voters have not changed after ${timeoutMs} ms. They will change when node ${node} and a ` + "majority of the other voters are up."
+                `The voters have not changed after ${timeoutMs} ms. They will change when node ${node} and a ` +
+                  "majority of the other voters are up."
               )
             )
         })

@@ -366,7 +366,11 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     this.idleSweeps++
     if (this.idleSweeps >= stuckSweepsMax && (this.finished || (this.traffic.isPrivileged(this) && this.mayHandle()))) {
       if (!this.finished) this.traffic.stats.closedStuck++
-      this.close(this.finished ? null : "the client is holding the node's receive memory with a request that it does not finish sending")
+      this.close(
+        this.finished
+          ? null
+          : "the client is holding the node's receive memory with a request that it does not finish sending"
+      )
       return
     }
     // A client that waits for a response or for receive memory is not idle. A muted client can be idle, because its
@@ -416,10 +420,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
   }
 
   private log(kind: string, reason: string): void {
-    this.traffic.warn(
-      kind,
-      `Closed connection ${this.id} from ${this.remoteAddress}:${this.remotePort}: ${reason}.`
-    )
+    this.traffic.warn(kind, `Closed connection ${this.id} from ${this.remoteAddress}:${this.remotePort}: ${reason}.`)
   }
 }
 

@@ -280,7 +280,9 @@ class Connections implements ConnectionHandler {
       connection.onSecured = ({ subject }) => {
         const principal = certificates?.principalOf(subject)
         if (principal === undefined)
-          connection.close(`no rule in ssl.principal.mapping.rules matches the subject of the client certificate, ${subject}`)
+          connection.close(
+            `no rule in ssl.principal.mapping.rules matches the subject of the client certificate, ${subject}`
+          )
         else connection.admit(principal)
       }
     }
@@ -311,7 +313,11 @@ class Connections implements ConnectionHandler {
     if (open >= connectionsMax) return `the limit max.connections=${connectionsMax} is reached.`
     const override = overrides?.size ? overrides.get(canonicalHost(address)) : undefined
     if ((this.byAddress.get(address) ?? 0) >= (override ?? connectionsPerIpMax)) {
-      return "the limit " + `max.connections.per.ip${override === undefined ? "" : ".overrides"}=${override ?? connectionsPerIpMax} ` + "is reached."
+      return (
+        "the limit " +
+        `max.connections.per.ip${override === undefined ? "" : ".overrides"}=${override ?? connectionsPerIpMax} ` +
+        "is reached."
+      )
     }
     const ownMax = listenerMax?.(listener) ?? connectionsMax
     if ((this.byListener.get(listener) ?? 0) >= ownMax)
@@ -320,9 +326,7 @@ class Connections implements ConnectionHandler {
     if (descriptors === undefined || open < descriptors.connections) return undefined
     if (this.saidDescriptors) return ""
     this.saidDescriptors = true
-    return (
-      `${open} connections are open, and the rest of this process's ${descriptors.limit} file descriptors is reserved for data files. Raise "ulimit -n" (LimitNOFILE for a systemd service), or lower connections.max.idle.ms to close idle connections sooner. Further rejections are not logged until the number of connections drops.`
-    )
+    return `${open} connections are open, and the rest of this process's ${descriptors.limit} file descriptors is reserved for data files. Raise "ulimit -n" (LimitNOFILE for a systemd service), or lower connections.max.idle.ms to close idle connections sooner. Further rejections are not logged until the number of connections drops.`
   }
 
   private turnAway(socket: NetSocket): void {
@@ -333,7 +337,8 @@ class Connections implements ConnectionHandler {
   readonly acceptFailed = (message: string): void =>
     this.traffic.warn(
       "accept",
-      `Cannot accept a connection: ${message}. If the process is out of file descriptors, raise "ulimit -n" or ` + "lower max.connections."
+      `Cannot accept a connection: ${message}. If the process is out of file descriptors, raise "ulimit -n" or ` +
+        "lower max.connections."
     )
 
   /**

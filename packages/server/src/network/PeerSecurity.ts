@@ -13,8 +13,7 @@ import { makeCertificates } from "./Certificates.ts"
 export const peersUseTls = ({ broker }: NodeConfigShape): boolean =>
   broker.text("security.inter.broker.protocol")?.endsWith("SSL") === true
 
-const NO_AUTHORITY =
-  "TLS between nodes needs a trust store to verify their certificates. Set ssl.truststore.location."
+const NO_AUTHORITY = "TLS between nodes needs a trust store to verify their certificates. Set ssl.truststore.location."
 
 /**
  * Adds TLS to listening and connecting. Provide this layer only to the code that opens and accepts connections between

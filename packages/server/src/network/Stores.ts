@@ -124,7 +124,8 @@ export const storeReader = (config: NodeConfigShape, listener: string, live: Sto
     if (chain === undefined || key === undefined) {
       const own = listener === "" ? "" : ` or ${listenerKey(listener, "ssl.keystore.location")}`
       throw refuse(
-        `no certificate is configured. Set its file with --tls-cert${own}. "chronik-effect cert dev" creates a ` + "certificate for testing."
+        `no certificate is configured. Set its file with --tls-cert${own}. "chronik-effect cert dev" creates a ` +
+          "certificate for testing."
       )
     }
     const from = [chain, key, trusted].map((source) => source?.bytes())

@@ -174,7 +174,9 @@ export class Traffic {
     for (const participant of this.stuck) {
       if (this.stats.outputBytes <= this.limits.outputBytesTotalMax) return
       this.stats.closedStuck++
-      participant.shed("the client is not reading its responses, and the node has reached its limit on unsent responses")
+      participant.shed(
+        "the client is not reading its responses, and the node has reached its limit on unsent responses"
+      )
     }
   }
 

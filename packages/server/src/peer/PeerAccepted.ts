@@ -73,7 +73,8 @@ export class PeerAccepted {
     } catch (error) {
       const who = this.peer === undefined ? this.#socket.remoteAddress : `node ${this.peer.node}`
       this.#events.warn(
-        `Closed the connection from ${who}: it does not use the chronik-effect peer protocol ` + `(${error instanceof Error ? error.message : error}).`
+        `Closed the connection from ${who}: it does not use the chronik-effect peer protocol ` +
+          `(${error instanceof Error ? error.message : error}).`
       )
       this.#socket.destroy()
       return false

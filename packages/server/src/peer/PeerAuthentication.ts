@@ -62,7 +62,9 @@ const done = (credentials: Credentials, peer: PeerClaims, answer: HandshakeMessa
   return sentence === undefined ? { _tag: "Done", peer, answer } : refuse(sentence)
 }
 
-const OUT_OF_TURN = refuse("Received an unexpected message during the peer handshake. Is another program using that port?")
+const OUT_OF_TURN = refuse(
+  "Received an unexpected message during the peer handshake. Is another program using that port?"
+)
 
 /** The side that opened the connection. */
 export class Caller {

@@ -126,9 +126,7 @@ export class PeerLink implements Turnable {
       if (reason.sentence !== this.#said) {
         this.#said = reason.sentence
         const { node, host, port } = this.#parts.peer
-        yield* Effect.logWarning(
-          `No connection to node ${node} at ${host}:${port}; retrying. ${reason.sentence}`
-        )
+        yield* Effect.logWarning(`No connection to node ${node} at ${host}:${port}; retrying. ${reason.sentence}`)
       }
       const most = Math.min(RETRY_MS_MIN * 2 ** failures, RETRY_MS_MAX)
       const pauseMs = reason.stood ? LOOK_MS : RETRY_MS_MIN + (most - RETRY_MS_MIN) * (yield* Random.next)
@@ -177,7 +175,11 @@ export class PeerLink implements Turnable {
       ).pipe(
         Effect.timeoutOrElse({
           duration: HANDSHAKE_MS_MAX,
-          orElse: () => Effect.succeed({ identity: undefined, sentence: "The node accepted the connection but did not respond to the handshake." })
+          orElse: () =>
+            Effect.succeed({
+              identity: undefined,
+              sentence: "The node accepted the connection but did not respond to the handshake."
+            })
         })
       )
       if (greeted.identity === undefined) return { stood: false, sentence: greeted.sentence }
@@ -236,6 +238,9 @@ export const take = (frames: IncomingFrames, bytes: Uint8Array, end: (sentence: 
       frames.read(count)
     }
   } catch (error) {
-    end("The other side does not use the chronik-effect peer protocol: " + `${error instanceof Error ? error.message : error}.`)
+    end(
+      "The other side does not use the chronik-effect peer protocol: " +
+        `${error instanceof Error ? error.message : error}.`
+    )
   }
 }

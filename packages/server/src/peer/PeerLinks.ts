@@ -203,7 +203,10 @@ class PeerLinks {
   twinOf({ node, directoryId }: PeerIdentity): string | undefined {
     for (const { peer, isTunnel } of this.accepted) {
       if (isTunnel || peer?.node !== node || peer.directoryId === directoryId) continue
-      return `Two nodes claim to be node ${node} (directories ${peer.directoryId} and ${directoryId}). Give each node ` + "its own --node-id. If the node has a new disk, stop the process that uses the old disk first."
+      return (
+        `Two nodes claim to be node ${node} (directories ${peer.directoryId} and ${directoryId}). Give each node ` +
+        "its own --node-id. If the node has a new disk, stop the process that uses the old disk first."
+      )
     }
     return undefined
   }

@@ -106,7 +106,11 @@ export const layerDoorkeeping = (
           const run = (effect: Effect.Effect<void>) => {
             step = runFork(effect)
           }
-          const login = new Login(visitor, { ...rules, run, refused: (sentence) => warn("authentication", sentence) }, next)
+          const login = new Login(
+            visitor,
+            { ...rules, run, refused: (sentence) => warn("authentication", sentence) },
+            next
+          )
           inside.set(visitor, login)
           visitor.onGone = () => {
             inside.delete(visitor)

@@ -21,7 +21,9 @@ export const whyNot = (error: unknown, url: string): string => {
   const cause = typeof error === "object" && error !== null && "cause" in error ? error.cause : undefined
   if (!(cause instanceof Error)) return reasonOf(error)
   const isUntrusted = /CERT|ISSUER|LEAF_SIGNATURE/.test(codeOf(cause) ?? "")
-  const remedy = isUntrusted ? ". Set NODE_EXTRA_CA_CERTS in the broker's environment to the CA file for that server" : ""
+  const remedy = isUntrusted
+    ? ". Set NODE_EXTRA_CA_CERTS in the broker's environment to the CA file for that server"
+    : ""
   return `the keys at ${url} cannot be read: ${reasonOf(cause)}${remedy}`
 }
 

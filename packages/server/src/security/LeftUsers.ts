@@ -36,9 +36,7 @@ export const takeLeftUsers = Effect.fnUntraced(function* (directory: string) {
       disk.list(folder).filter((name) => name.endsWith(".json")),
       (name) =>
         take(name).pipe(
-          Effect.catchCause((cause) =>
-            Effect.logWarning(`Cannot import the user file ${name} from ${folder}.`, cause)
-          )
+          Effect.catchCause((cause) => Effect.logWarning(`Cannot import the user file ${name} from ${folder}.`, cause))
         ),
       { discard: true }
     )
@@ -55,7 +53,10 @@ export const takeLeftUsers = Effect.fnUntraced(function* (directory: string) {
   yield* watchFolder(
     folder,
     () => void Queue.offerUnsafe(changes, undefined),
-    (reason) => void run(Effect.logWarning(`Cannot watch ${folder}, so its user files are imported only at the next startup: ${reason}`))
+    (reason) =>
+      void run(
+        Effect.logWarning(`Cannot watch ${folder}, so its user files are imported only at the next startup: ${reason}`)
+      )
   )
   yield* takeAll
   yield* supervise(

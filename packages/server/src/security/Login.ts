@@ -58,7 +58,8 @@ export class Login {
     if (this.identity === undefined) {
       if (apiKey === ApiVersionsApi.key && this.#exchange === undefined) return this.#next(request)
       return request.close(
-        `the client sent a request (API key ${apiKey}) before authenticating: set the client's ` + "security.protocol and sasl.mechanism"
+        `the client sent a request (API key ${apiKey}) before authenticating: set the client's ` +
+          "security.protocol and sasl.mechanism"
       )
     }
     if (this.#expiresMs !== Number.POSITIVE_INFINITY && this.#expiresMs <= this.#rules.nowMs()) {
@@ -80,7 +81,8 @@ export class Login {
   #handshake(request: Request): void {
     // An authenticated session without an expiry cannot re-authenticate. The API's regular handler returns the error.
     if (this.identity !== undefined && this.#expiresMs === Number.POSITIVE_INFINITY) return this.#next(request)
-    if (!SaslHandshakeApi.serves(request.apiVersion)) return request.close("the client's SaslHandshake version is not supported")
+    if (!SaslHandshakeApi.serves(request.apiVersion))
+      return request.close("the client's SaslHandshake version is not supported")
     const asked = codecOf(SaslHandshakeApi.request, request.apiVersion).decode(bodyOf(request)).mechanism
     const mechanism = this.#rules.mechanisms.find(({ name }) => name === asked)
     const mechanisms = this.#rules.mechanisms.map(({ name }) => name)
@@ -90,7 +92,8 @@ export class Login {
       )
     if (mechanism === undefined) {
       return this.#refuse(
-        `the client requested the mechanism ${printable(asked)}, but the enabled mechanisms are ` + `${mechanisms.join(", ")}`,
+        `the client requested the mechanism ${printable(asked)}, but the enabled mechanisms are ` +
+          `${mechanisms.join(", ")}`,
         () => answer(ErrorCode.UNSUPPORTED_SASL_MECHANISM)
       )
     }
@@ -134,7 +137,9 @@ export class Login {
             })
         }),
         // After a bug or during shutdown no response would ever be sent, so close the connection.
-        Effect.catchCause((cause) => Effect.sync(() => request.close(`authentication failed with an internal error: ${Cause.pretty(cause)}`)))
+        Effect.catchCause((cause) =>
+          Effect.sync(() => request.close(`authentication failed with an internal error: ${Cause.pretty(cause)}`))
+        )
       )
     )
   }

@@ -55,7 +55,8 @@ const makeCheck = async (rules: TokenRules, surroundings: Surroundings): Promise
       throw new Error("it has an audience, but sasl.oauthbearer.expected.audience is not set")
     }
     const name = payload[rules.nameClaim]
-    if (typeof name !== "string" || name === "") throw new Error(`its claim ${rules.nameClaim} is not a non-empty string`)
+    if (typeof name !== "string" || name === "")
+      throw new Error(`its claim ${rules.nameClaim} is not a non-empty string`)
     return { principal: userPrincipal(name), expiresMs: payload.exp! * 1_000, holds: () => true }
   }
 }

@@ -81,7 +81,8 @@ const CHANGES: ReadonlyArray<Change> = [
   change(DeleteAclsApi, ({ filters }) =>
     filters.map(
       (filter) =>
-        `of ${filter.principalFilter ?? "any principal"} on ${nameOf(ResourceType, filter.resourceTypeFilter)} ` + `${filter.resourceNameFilter ?? "with any name"}`
+        `of ${filter.principalFilter ?? "any principal"} on ${nameOf(ResourceType, filter.resourceTypeFilter)} ` +
+        `${filter.resourceNameFilter ?? "with any name"}`
     )
   ),
   change(AlterConfigsApi, ({ resources }) => configs(resources)),

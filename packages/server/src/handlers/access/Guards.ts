@@ -96,6 +96,9 @@ const inAudit = (handler: AnyHandler, audit: Audit): AnyHandler => {
 
 const guardOf = (api: Api): Guard | undefined => {
   const guard = GUARDS.get(api.key)
-  assert(guard !== undefined || UNGUARDED.has(api.key), `${api.name} has no authorization guard, so any client could use it`)
+  assert(
+    guard !== undefined || UNGUARDED.has(api.key),
+    `${api.name} has no authorization guard, so any client could use it`
+  )
   return guard
 }
