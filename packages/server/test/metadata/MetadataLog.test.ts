@@ -253,7 +253,9 @@ describe("snapshots", () => {
         for (const name of snapshotNames(disk)) flipByte(disk, `${SNAPSHOTS}/${name}`, 40)
         const refused = yield* Effect.flip(startNode(disk))
         expect(refused).toMatchObject({ _tag: "MetadataUnreadable" })
-        expect(String((refused as { message: string }).message)).toMatch(/entries 1 to \d+ are neither in an intact snapshot/)
+        expect(String((refused as { message: string }).message)).toMatch(
+          /entries 1 to \d+ are neither in an intact snapshot/
+        )
       })
     )
   )

@@ -280,9 +280,7 @@ describe("peers", () => {
     await withNodes([one], async () => {
       if (address === null || typeof address === "string") throw new Error("no port")
       one.peers.reach([{ node: 2, host: "127.0.0.1", port: address.port }])
-      await one.until(() =>
-        one.log.some((line) => line.includes("did not respond to the handshake"))
-      )
+      await one.until(() => one.log.some((line) => line.includes("did not respond to the handshake")))
     })
     mute.close()
   })
