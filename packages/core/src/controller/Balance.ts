@@ -1,10 +1,12 @@
 /**
- * Moving leaderships of healthy partitions: off a node that drains, off a replica that is to be removed, back to the preferred
- * replica. Always by graceful hand-over (rule 14): the leader parks its appends until the target holds everything, then the
- * elections promise it away. A hand-over that is given up leaves the leader where it was.
+ * Leader balancing for healthy partitions. Moves leadership off a draining node, off a replica that is being removed,
+ * and back to the preferred replica. Every move is a graceful leadership transfer (rule 14): the leader pauses appends
+ * until the target has every record, and then an election picks the target. If a transfer is aborted, the current
+ * leader stays.
  *
- * At most `handOversMax` are under way. What cannot wait (drains, removals, an operator's wish) goes first; preferred replicas
- * get their leaderships back at an interval, with a timer only while some are elsewhere.
+ * At most `handOversMax` transfers run at once. Urgent transfers (drains, removals, operator requests) go first.
+ * Preferred replicas get their leadership back periodically; the timer runs only while some partition has another
+ * leader.
  */
 import { countedReplicas } from "../metadata/Replicas.ts"
 import { isSick } from "../metadata/SickNodes.ts"
@@ -13,7 +15,7 @@ import type { HandOver, Tracked } from "./PartitionTable.ts"
 import { Revisit } from "./Revisit.ts"
 import type { Work } from "./Work.ts"
 
-/** What the balance asks of the other parts. */
+/** The queries that the balancer needs from the rest of the controller. */
 export interface BalancePort {
   readonly isDraining: (nodeId: number) => boolean
   readonly mustMoveLeader: (tracked: Tracked) => boolean
@@ -24,9 +26,9 @@ export class Balance {
   readonly #port: BalancePort
   readonly #underWay = new Set<Tracked>()
   readonly #waiting = new Set<Tracked>()
-  /** Asked, and overdue when it is taken from here. */
+  /** Transfers in progress. A transfer that is still here at the deadline has timed out. */
   readonly #overdue: Revisit<Tracked>
-  /** Given up a moment ago. */
+  /** Partitions whose transfer was just aborted. */
   readonly #retry: Revisit<Tracked>
   readonly #elsewhere: Revisit<Tracked>
 
@@ -50,12 +52,12 @@ export class Balance {
     this.#end(tracked)
   }
 
-  /** The partition has another epoch: whatever was asked of the leader before is over. */
+  /** Ends any transfer that was requested from the previous leader, because the leader epoch has changed. */
   epochMoved(tracked: Tracked): void {
     this.#end(tracked)
   }
 
-  /** `healthy`: a leader is there and no election is open. */
+  /** Starts or schedules a transfer if one is needed. `healthy`: the partition has a leader and no open election. */
   review(tracked: Tracked, healthy: boolean): void {
     if (!healthy || tracked.handOver !== undefined || this.#retry.has(tracked)) return
     const target = this.#urgentTarget(tracked)
@@ -81,7 +83,7 @@ export class Balance {
     return this.#port.isDraining(tracked.image.leader) ? this.#candidates(tracked)[0] : undefined
   }
 
-  /** Who could take over now, in order of preference: live, healthy, in sync, and there to stay. */
+  /** Returns the nodes that could take over now, in order of preference: up, healthy, in sync and not draining. */
   #candidates(tracked: Tracked): ReadonlyArray<number> {
     const { image } = tracked
     return countedReplicas(image)
@@ -92,13 +94,13 @@ export class Balance {
       .filter((node) => !isSick(this.#work.image.brokers, node))
   }
 
-  /** The preferred replica, if it could take over; undefined also when it leads already. */
+  /** Returns the preferred replica if it could take over, or undefined if it cannot or is already the leader. */
   #preferredTarget(tracked: Tracked): number | undefined {
     const preferred = tracked.image.replicas[0]!
     return this.#candidates(tracked).includes(preferred) ? preferred : undefined
   }
 
-  /** Whether somebody could take what a node leads. */
+  /** Returns whether another replica could take over any partition that the node leads. */
   canMove(nodeId: number): boolean {
     for (const tracked of this.#work.partitions.ledBy(nodeId)) {
       if (tracked.handOver !== undefined || this.#candidates(tracked).length > 0) return true
@@ -106,7 +108,7 @@ export class Balance {
     return false
   }
 
-  /** False when the preferred replica cannot take over now. */
+  /** Requests a transfer to the preferred replica. Returns false if that replica cannot take over now. */
   wantPreferred(tracked: Tracked): boolean {
     if (this.#preferredTarget(tracked) === undefined) return false
     tracked.wantsPreferred = true
@@ -129,10 +131,11 @@ export class Balance {
   }
 
   /**
-   * The leader's answer: parked for the target, or given up. True when that is news.
+   * Handles the leader's response: it has either paused appends for the target or aborted. Returns whether the state
+   * changed.
    *
-   * **Gotchas** heartbeats may repeat how an earlier attempt ended, so a "given up" says something of this one only after it
-   * was ready. Otherwise its time ends it.
+   * **Gotchas** Heartbeats may repeat the result of an earlier attempt, so an abort counts for this attempt only after
+   * the attempt was reported as ready. Until then, only the timeout ends it.
    */
   answered(tracked: Tracked, target: number, ready: boolean): boolean {
     const { handOver } = tracked
@@ -154,7 +157,10 @@ export class Balance {
     this.#underWay.delete(tracked)
   }
 
-  /** Places that are free go to those who wait. One that no longer needs its place leaves it free for the next turn. */
+  /**
+   * Gives free transfer slots to waiting partitions. A slot that turns out not to be needed stays free for the next
+   * tick.
+   */
   endTurn(): void {
     let room = this.#work.options.handOversMax - this.#underWay.size
     for (const tracked of this.#waiting) {

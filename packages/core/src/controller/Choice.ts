@@ -1,25 +1,31 @@
-/** The choice of an election: positions in, the leader out. Knows nothing of time, nodes or messages. */
+/**
+ * Leader selection: picks the winner of an election from the replicas' log positions. Independent of time, nodes and
+ * messages.
+ */
 import { assert } from "../base/Assert.ts"
 import { majorityOf } from "../metadata/Replicas.ts"
 import type { ReplicaId } from "../replication/Frame.ts"
 import { comparePoints, type Point } from "../replication/Point.ts"
 
-/** A counted replica that has promised. */
+/** A counted replica that has promised the election's epoch. */
 export interface Promised extends ReplicaId {
   readonly position: Point
-  /** Live, on the directory that was counted: what the command will ask of a leader. */
+  /**
+   * Whether the replica is up and on the directory that was counted. The election command requires both of a leader.
+   */
   readonly electable: boolean
-  /** Rather not: it lacked its quorum as the leader (rule 15), or it is about to stop. */
+  /** Whether the replica is a last resort: it lacked a quorum as leader (rule 15), or it is about to stop. */
   readonly avoided: boolean
   readonly inSync: boolean
 }
 
 /**
- * Rule 14: a candidate is eligible when its position is at or beyond that of a majority of the counted replicas, itself
- * included. So it holds everything that a quorum ever acknowledged. The target of a hand-over wins if it is eligible, else
- * the greatest position; among equals the preferred replica, then one in sync, then the first in order.
+ * Chooses a leader (rule 14). A candidate is eligible if its position is at or beyond the positions of a majority of
+ * the counted replicas, itself included, so it has every record that a quorum ever acknowledged. The target of a
+ * leadership transfer wins if it is eligible. Otherwise the highest position wins. Ties go to the preferred replica,
+ * then to an in-sync replica, then to the first in order.
  *
- * `promised`: in order of preference. Undefined: nobody is eligible, or nobody that is can lead.
+ * `promised` is in order of preference. Returns undefined if no eligible candidate can lead.
  */
 export const choose = (
   counted: number,
@@ -29,7 +35,7 @@ export const choose = (
 ): Promised | undefined => {
   const majority = majorityOf(counted)
   assert(promised.length <= counted, "more promises than counted replicas")
-  // Rule 26: never with fewer than a majority.
+  // Rule 26: never elect with fewer than a majority.
   if (promised.length < majority) return undefined
   const eligible = promised.filter((candidate) => {
     const reached = promised.filter((other) => comparePoints(other.position, candidate.position) <= 0)
@@ -40,8 +46,9 @@ export const choose = (
 }
 
 /**
- * Of all that are left of a set whose others were given up, and that share one with each of its majorities: the greatest position has what
- * was acknowledged. Undefined where that one cannot lead.
+ * Chooses a leader among all remaining replicas after the others were given up. The remaining replicas must overlap
+ * every majority of the set, so the replica with the highest position has every acknowledged record. Returns undefined
+ * if that replica cannot lead.
  */
 export const chooseAmongAll = (promised: ReadonlyArray<Promised>, preferred: number): Promised | undefined => {
   const isAhead = (one: Promised) => promised.every((other) => comparePoints(other.position, one.position) <= 0)
@@ -51,7 +58,10 @@ export const chooseAmongAll = (promised: ReadonlyArray<Promised>, preferred: num
   )
 }
 
-/** Rule 21: without a majority nobody is known to hold what was acknowledged; the greatest position that answered loses least. */
+/**
+ * Chooses a leader for an unclean election (rule 21). Without a majority, no replica is known to have every
+ * acknowledged record, so the highest reported position loses the least.
+ */
 export const chooseUnclean = (promised: ReadonlyArray<Promised>, preferred: number): Promised | undefined =>
   best(
     promised.filter((candidate) => candidate.electable),

@@ -1,30 +1,31 @@
 /**
- * The controller of a cluster: who is alive, who leads which partition, which replicas it has. Pure: heartbeats, answers and
- * committed metadata in; commands, promise requests and hand-over requests out.
+ * The cluster controller. It decides which nodes are up, which node leads each partition, and which replicas a
+ * partition has. It is a pure state machine: it takes heartbeats, responses and committed metadata, and produces
+ * commands, promise requests and leadership transfer requests.
  *
- * It runs beside the leader of the metadata log and only while that leads. The image is its one truth: what it decides leaves
- * as a command with the expectations it was decided under, and counts when it has been applied, not before. Everything else in
- * here is volatile evidence which the nodes repeat to the next controller, so nothing is lost with it.
+ * The controller is active only on the leader of the metadata log. The metadata image is its only source of truth. Each
+ * decision leaves as a command that carries the state it was based on, and takes effect only once applied. All other
+ * state is volatile: nodes report it again to the next controller, so a failover loses nothing.
  *
- * It deliberately knows no offset of any client, sends nothing itself, keeps no timer of its own, and never judges whether
- * records are safe: that is the replicas' (`core/replication`).
+ * By design, the controller knows no client offsets, does no I/O, has no timer of its own, and never decides whether
+ * records are safe. The replicas decide that (`core/replication`).
  *
- * **Driving it** Hand in all inputs that have arrived, call `ready()` until it answers undefined (others may run in between), arm one timer for
- * `nextDeadline()`. Heartbeats that wait must be handed in before `tick` (rule 16). Each command of `ready()` is proposed to
- * the metadata log; when it has been applied, `applied` comes first and `commandEnded` with its result after it; one that the
- * log gave up ends as "lost". Promise and hand-over requests may be lost on the way.
+ * **Usage** Pass in all pending inputs, call `ready()` until it returns undefined (other work may run between calls),
+ * then set one timer for `nextDeadline()`. Pass in pending heartbeats before calling `tick` (rule 16). Propose each
+ * command from `ready()` to the metadata log. Once the command is applied, call `applied` and then `commandEnded` with
+ * its result. If the log drops the command, the result is "lost". Promise and transfer requests may be lost in transit.
  *
  * | rules | module |
  * |---|---|
  * | 16, 20 sessions and incarnations | `Liveness` |
- * | 11, 12, 13, 15, 18, 19, 21, 26 elections | `Elections` with its clock `Round` |
- * | 14, 26 who is chosen | `Choice` |
- * | 14 hand-over, drain, preferred replicas | `Balance` |
- * | nodes that leave | `Evacuation` |
- * | topics that are short of replicas | `Widening` |
- * | 17, 18 changes of the replica set | `ReassignmentPlan` (what is next), `Reassignment` (when) |
- * | 30 reports and their staleness | `Reports`, `InSync`, `PartitionTable` |
- * | 13, 17, 18, 19, 30 what a command must satisfy to apply | `metadata/ReplayPartitions`, `metadata/ReplayNodes` |
+ * | 11, 12, 13, 15, 18, 19, 21, 26 elections | `Elections`, with its timers in `Round` |
+ * | 14, 26 leader selection | `Choice` |
+ * | 14 leadership transfer, draining, preferred replicas | `Balance` |
+ * | decommissioning nodes | `Evacuation` |
+ * | topics with too few replicas | `Widening` |
+ * | 17, 18 replica set changes | `ReassignmentPlan` (which step), `Reassignment` (when) |
+ * | 30 reports, and dropping stale reports | `Reports`, `InSync`, `PartitionTable` |
+ * | 13, 17, 18, 19, 30 preconditions of commands | `metadata/ReplayPartitions`, `metadata/ReplayNodes` |
  */
 import { assert } from "../base/Assert.ts"
 import type { Prng } from "../base/Prng.ts"
@@ -50,7 +51,7 @@ import { Work } from "./Work.ts"
 export * from "./ControllerOptions.ts"
 export * from "./Messages.ts"
 
-/** A slice without a result, with others behind it. */
+/** The result of a batch of work that produced no output, when more work is pending. */
 const NOTHING_YET: ControllerReady = { commands: [], promises: [], handOvers: [] }
 const STARTED: OperatorAnswer = { _tag: "Started" }
 const refused = (errorCode: number, message: string): OperatorAnswer => ({ _tag: "Refused", errorCode, message })
@@ -64,7 +65,7 @@ export class Controller {
   readonly #evacuation: Evacuation
   readonly #widening: Widening
   readonly #reports: Reports
-  /** In-sync sets whose command the log gave up: proposed again after a while, not in the same turn. */
+  /** Partitions whose in-sync set command was lost. It is proposed again after a delay, not in the same tick. */
   readonly #lostInSync: Revisit<Tracked>
   #active = false
 
@@ -86,7 +87,10 @@ export class Controller {
     this.#lostInSync = new Revisit(options.retryMs)
   }
 
-  /** A disk that nobody waits for: its node is back with another one, or is dead and an operator has said that it leaves. */
+  /**
+   * Returns whether the replica's disk is considered lost for good: its node has come back with another disk, or is
+   * down and being decommissioned.
+   */
   #isGivenUp({ node, directoryId }: ReplicaId): boolean {
     const broker = this.#work.image.brokers.get(node)
     if (broker?.fenced === false) return broker.directoryId !== directoryId
@@ -97,18 +101,18 @@ export class Controller {
     return this.#active
   }
 
-  /** Whether the leader of the partition's current epoch has reported that it takes requests (rule 24). */
+  /** Returns whether the leader of the partition's current epoch has reported that it accepts requests (rule 24). */
   serves(topicId: string, partition: number): boolean {
     return this.#work.partitions.get(topicId, partition)?.serves === true
   }
 
-  // --- life
+  // --- lifecycle
 
   /**
-   * The metadata log is led here.
+   * Activates the controller when this node leads the metadata log.
    *
-   * **Gotchas** only once an entry of the own term is committed and everything before it is applied to `image`: an election
-   * from an older image could name an epoch that was given away (rule 13).
+   * **Gotchas** Call this only after an entry of the current term is committed and all earlier entries are applied to
+   * `image`. An election based on an older image could reuse an epoch that is already assigned (rule 13).
    */
   activate(nowMs: number, image: MetadataImage): void {
     this.deactivate()
@@ -121,7 +125,7 @@ export class Controller {
     this.#evacuation.follow()
   }
 
-  /** Whatever was under way is the next controller's. */
+  /** Drops all volatile state. The next controller picks up any unfinished work. */
   deactivate(): void {
     this.#active = false
     this.#elections.clear()
@@ -134,10 +138,12 @@ export class Controller {
     this.#work.clear()
   }
 
-  /** After each applied entry: `image` is the one after it, `delta` what it changed. */
+  /**
+   * Handles an applied metadata entry. `image` is the state after the entry, and `delta` lists what the entry changed.
+   */
   applied(nowMs: number, image: MetadataImage, delta: MetadataDelta): void {
     if (!this.#runs(nowMs)) return
-    assert(image.offset >= this.#work.image.offset, "the image never goes back")
+    assert(image.offset >= this.#work.image.offset, "the image offset must not decrease")
     this.#work.image = image
     for (const topic of delta.topicsDeleted) this.#forget(topic.topicId)
     for (const topic of delta.topicsCreated) this.#track(topic, 0)
@@ -162,7 +168,7 @@ export class Controller {
 
   #update(topic: TopicImage, partition: number): void {
     const tracked = this.#work.partitions.get(topic.topicId, partition)
-    assert(tracked !== undefined, "what has changed is tracked since it was created")
+    assert(tracked !== undefined, "a changed partition must be tracked since its creation")
     if (this.#work.partitions.update(tracked, topic.partitions[partition]!)) this.#balance.epochMoved(tracked)
     this.#work.dirty.add(tracked)
   }
@@ -206,12 +212,12 @@ export class Controller {
     return { _tag: "Accepted", fenced, mayStop: heartbeat.wantsToStop && fenced }
   }
 
-  /** A hint: the connection to a node broke, so what is left of its session is short. */
+  /** Shortens a node's session because the connection to it broke, which suggests that the node is down. */
   disconnected(nowMs: number, nodeId: number): void {
     if (this.#runs(nowMs)) this.#liveness.disconnected(nowMs, nodeId)
   }
 
-  /** A stronger one: the node's process has ended. Who says so wrongly costs the cluster some elections. */
+  /** Ends a node's session because its process has exited. A false report only costs some elections. */
   gone(nowMs: number, nodeId: number): void {
     if (this.#runs(nowMs)) this.#liveness.gone(nowMs, nodeId)
   }
@@ -221,7 +227,7 @@ export class Controller {
     for (const answer of answers) this.#elections.answered(nodeId, answer)
   }
 
-  /** The fate of a command of `ready()`. A ticket of an earlier activation concerns nobody. */
+  /** Handles the result of a command from `ready()`. Tickets from an earlier activation are ignored. */
   commandEnded(nowMs: number, ticket: number, result: CommandResult | "lost"): void {
     const purpose = this.#work.ended(ticket)
     if (purpose === undefined || purpose._tag === "Nobody" || !this.#runs(nowMs)) return
@@ -238,7 +244,10 @@ export class Controller {
     }
   }
 
-  /** A refused set was stale (rule 30); a lost one is decided again from the report that is kept. */
+  /**
+   * Handles the result of an in-sync set command. A rejected set was stale (rule 30); a lost set is proposed again from
+   * the stored report.
+   */
   #inSyncEnded(tracked: Tracked, failure: boolean, lost: boolean): void {
     if (tracked.deleted) return
     if (lost) return this.#lostInSync.add(this.#work.nowMs, tracked)
@@ -249,16 +258,16 @@ export class Controller {
 
   // --- operators
 
-  /** Moves the partition's replicas to `target`, in order of preference; replaces a reassignment that is under way. */
+  /** Reassigns the partition to `target`, given in order of preference. Replaces any reassignment in progress. */
   reassign(nowMs: number, topicId: string, partition: number, target: ReadonlyArray<number>): OperatorAnswer {
     const tracked = this.#operated(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
     if (target.length === 0 || new Set(target).size !== target.length) {
-      return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, "A replica set is a list of distinct brokers, at least one.")
+      return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, "The replica list must contain at least one broker and no duplicates.")
     }
     const unknown = target.find((node) => !this.#work.image.brokers.has(node))
     if (unknown !== undefined) {
-      return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `There is no broker ${unknown}.`)
+      return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `Broker ${unknown} is not registered.`)
     }
     return this.#intend(tracked, { _tag: "Reassign", target })
   }
@@ -268,12 +277,14 @@ export class Controller {
     const tracked = this.#operated(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
     if (tracked.image.target.length === 0 && tracked.intent === undefined) {
-      return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "No reassignment of this partition is under way.")
+      return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "No reassignment is in progress for this partition.")
     }
     return this.#intend(tracked, { _tag: "Reassign", target: cancelledTarget(tracked.image) })
   }
 
-  /** What an operator wants of this partition's replicas is not in the metadata yet, and would be lost with this controller. */
+  /**
+   * Returns whether a requested reassignment is not in the metadata yet, and so would be lost in a controller failover.
+   */
   intends(topicId: string, partition: number): boolean {
     return this.#work.partitions.get(topicId, partition)?.intent !== undefined
   }
@@ -282,7 +293,7 @@ export class Controller {
     const tracked = this.#operated(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
     if (tracked.image.leader === tracked.image.replicas[0]) {
-      return refused(ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is the leader.")
+      return refused(ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is already the leader.")
     }
     if (this.#elections.leaderIsLost(tracked) || !this.#balance.wantPreferred(tracked)) {
       return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, "The preferred replica cannot take over now.")
@@ -290,16 +301,18 @@ export class Controller {
     return STARTED
   }
 
-  /** Rule 21 on request: whatever the topic says, and without the waiting time. */
+  /**
+   * Starts an unclean election on request (rule 21), regardless of the topic's config and without the waiting period.
+   */
   electUnclean(nowMs: number, topicId: string, partition: number): OperatorAnswer {
     const tracked = this.#operated(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
-    if (tracked.image.leader !== -1) return refused(ErrorCode.ELECTION_NOT_NEEDED, "The partition has a leader.")
+    if (tracked.image.leader !== -1) return refused(ErrorCode.ELECTION_NOT_NEEDED, "The partition already has a leader.")
     if (this.#elections.wantUnclean(tracked)) return STARTED
-    return refused(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "No replica of the partition lives.")
+    return refused(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "All replicas of the partition are down.")
   }
 
-  /** Moves all leaderships off a node, until it registers anew. */
+  /** Moves all leaderships off a node, and keeps them off until it registers again. */
   drain(nowMs: number, nodeId: number): OperatorAnswer {
     if (!this.#runs(nowMs)) return refused(ErrorCode.NOT_CONTROLLER, "This node is not the controller.")
     if (!this.#work.image.brokers.has(nodeId)) {
@@ -312,7 +325,7 @@ export class Controller {
   #operated(nowMs: number, topicId: string, partition: number): Tracked | OperatorAnswer {
     if (!this.#runs(nowMs)) return refused(ErrorCode.NOT_CONTROLLER, "This node is not the controller.")
     const tracked = this.#work.partitions.get(topicId, partition)
-    return tracked ?? refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "There is no such partition.")
+    return tracked ?? refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.")
   }
 
   #intend(tracked: Tracked, intent: Intent): OperatorAnswer {
@@ -323,7 +336,7 @@ export class Controller {
 
   // --- time and output
 
-  /** Nothing happens before `nextDeadline()`. */
+  /** Handles expired deadlines. Does nothing before `nextDeadline()`. */
   tick(nowMs: number): void {
     if (!this.#runs(nowMs) || nowMs < this.nextDeadline()) return
     this.#liveness.expire(nowMs)
@@ -337,7 +350,7 @@ export class Controller {
     }
   }
 
-  /** Infinity while nothing waits. As of the last `ready()`. */
+  /** Returns the next deadline as of the last `ready()`, or Infinity if there is none. */
   nextDeadline(): number {
     if (!this.#active) return Number.POSITIVE_INFINITY
     return Math.min(
@@ -351,8 +364,9 @@ export class Controller {
   }
 
   /**
-   * What the inputs since the last call lead to, in few commands and requests for many partitions: `opsMax` of them a call, so that
-   * others may have their turn between two slices. Undefined: nothing is left.
+   * Returns the commands and requests that result from the inputs since the last call, batched across partitions. Each
+   * call reviews at most `opsMax` partitions, so that other work can run between calls. Returns undefined when nothing
+   * is left.
    */
   ready(): ControllerReady | undefined {
     if (!this.#active) return undefined
@@ -366,10 +380,10 @@ export class Controller {
     return this.#work.take() ?? (dirty.size + urgent.size > 0 ? NOTHING_YET : undefined)
   }
 
-  /** Answers the room that is left. */
+  /** Reviews partitions up to the given budget, and returns the unused budget. */
   #reviewSome(waiting: ReadonlySet<Tracked>, room: number): number {
     let left = room
-    // A set visits what is added while it is walked: a slot that frees in here is taken in the same turn.
+    // Iterating a Set also visits items added meanwhile, so a slot freed here is reused in the same tick.
     for (const tracked of waiting) {
       if (left === 0) break
       left--
@@ -381,7 +395,7 @@ export class Controller {
   }
 
   #review(tracked: Tracked): void {
-    assert(!tracked.deleted, "a deleted partition is forgotten at once")
+    assert(!tracked.deleted, "a deleted partition must not be reviewed")
     this.#evacuation.notice(tracked)
     this.#elections.review(tracked)
     const healthy = tracked.election === undefined && !this.#elections.leaderIsLost(tracked)
@@ -404,7 +418,7 @@ const byId = (a: TopicImage, b: TopicImage): number => (a.topicId < b.topicId ? 
 
 const failedOf = (result: CommandResult | "lost"): ((tracked: Tracked) => boolean) => {
   if (result === "lost") return () => true
-  assert(result._tag === "PartitionsChanged", `changes of partitions end as such, not as ${result._tag}`)
+  assert(result._tag === "PartitionsChanged", `a partition command must result in PartitionsChanged, but got ${result._tag}`)
   if (result.refused.length === 0) return () => false
   const refusedKeys = new Set(result.refused.map(([topicId, partition]) => `${topicId}/${partition}`))
   return (tracked) => refusedKeys.has(`${tracked.topicId}/${tracked.partition}`)

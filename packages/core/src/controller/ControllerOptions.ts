@@ -1,46 +1,54 @@
-/** Times and bounds of a controller. Times are milliseconds of the caller's monotonic clock. */
+/** Timeouts and limits of the controller. Times are in milliseconds on the caller's monotonic clock. */
 import type { TopicImage } from "../metadata/MetadataImage.ts"
 import { wantedReplicas } from "../metadata/WantedReplicas.ts"
 
 export interface ControllerOptions {
   readonly heartbeatMs: number
-  /** A node that is silent for so long is fenced. */
+  /** A node that sends no heartbeat for this long is fenced. */
   readonly sessionMs: number
-  /** What remains of a session when the connection to its node breaks. */
+  /** The session time that a node has left once its connection breaks. */
   readonly disconnectedMs: number
-  /** After a majority has promised: how long the other live replicas are waited for, so that the greatest position is seen. */
+  /**
+   * How long to wait for the other live replicas after a majority has promised, so that the highest position is seen.
+   */
   readonly electionGraceMs: number
-  /** Replicas that have not answered for so long are asked again; doubles with each attempt. */
+  /** How long to wait for a replica's promise before retrying. Doubles with each attempt. */
   readonly electionTimeoutMs: number
   readonly electionTimeoutMsMax: number
-  /** Lost leaders whose replicas are asked at once. With more, questions would wait for so long that they are asked again. */
+  /**
+   * The maximum number of concurrent elections for lost leaders. With more, requests would queue long enough to time
+   * out.
+   */
   readonly electionsMax: number
-  /** Attempts without a majority after which a partition whose leader is lost is marked offline. */
+  /** The number of attempts without a majority after which a leaderless partition is marked offline. */
   readonly offlineAttempts: number
-  /** Kafka's `unclean.leader.election.enable` as it is in force for a topic. */
+  /** Returns the effective `unclean.leader.election.enable` of a topic. */
   readonly uncleanElection: (topic: TopicImage) => boolean
-  /** Whether a topic's logs are compacted. */
+  /** Returns whether a topic is compacted. */
   readonly compacts: (topic: TopicImage) => boolean
-  /** How many replicas a topic is to have, where that may be more than it has; 0: as many as it has. */
+  /** Returns a topic's desired replication factor, which may exceed the current one. 0 means no change. */
   readonly wantedReplicas: (topic: TopicImage) => number
-  /** How long a replica of a node that leaves waits for nodes that are away, where nobody else could take it over. */
+  /** How long a decommission waits for a node that is down, if no other node could take over the replica. */
   readonly successorWaitMs: number
-  /** How long a partition is without a leader before it may be elected uncleanly (rule 21). */
+  /** How long a partition must be leaderless before an unclean election is allowed (rule 21). */
   readonly uncleanWaitMs: number
-  /** Between two elections of a partition because its leader lacks a quorum (rule 15); doubles each time. */
+  /** The backoff between elections that replace a leader without a quorum (rule 15). Doubles each time. */
   readonly quorumBackoffMs: number
   readonly quorumBackoffMsMax: number
-  /** A hand-over that has not ended after so long is given up. */
+  /** The timeout after which a leadership transfer is aborted. */
   readonly handOverMs: number
-  /** Hand-overs under way at once. */
+  /** The maximum number of concurrent leadership transfers. */
   readonly handOversMax: number
-  /** How often leaderships are moved back to preferred replicas, while any are elsewhere. 0: never. */
+  /** How often leadership moves back to preferred replicas, while some partition has another leader. 0 means never. */
   readonly balanceIntervalMs: number
-  /** Partitions with a learner at once. */
+  /** The maximum number of partitions that have a learner at once. */
   readonly reassignmentsMax: number
-  /** Before a lost or refused command is decided again. */
+  /** The delay before a lost or rejected command is retried. */
   readonly retryMs: number
-  /** Partitions in one command, and looked at in one turn: some 20 µs each, wherever the command is applied. */
+  /**
+   * The maximum number of partitions per command and per tick. Each costs about 20 µs on every node that applies the
+   * command.
+   */
   readonly opsMax: number
 }
 

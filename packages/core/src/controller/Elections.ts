@@ -1,22 +1,25 @@
 /**
- * Elections: promise, position, choice, one command for everything that was decided in a turn.
+ * Partition leader elections. The controller collects promises and log positions from the replicas, chooses a leader,
+ * and proposes all results of one event-loop tick as one command.
  *
- * | rule | here |
+ * | rule | implemented in |
  * |---|---|
- * | 11 a question names the metadata that it refers to | `Work.take` |
- * | 12 a promise beyond the image's epoch is an open election, whoever opened it | `Tracked.promised`, `#isNeeded` |
- * | 13 a burnt epoch is passed over; decided from the committed image only | `#open`, `#refusedBy` |
- * | 14 eligible is who reaches a majority; the target of a hand-over first | `Choice` |
- * | 15 a leader without its quorum is replaced, with backoff | `#isForced` |
- * | 18 only the disk that was counted is asked, heard or elected | `#live`, `#accept`, `#promised` |
- * | 19 a leader is elected anew after its registration | `leaderIsLost` |
- * | 21 unclean: allowed and waited for, or asked for; said in the command | `#decideUnclean`, `wantUnclean` |
- * | a failed replica leads only if no healthy one can; a stopped one counts as a lost disk | `#isForced`, `#promised`, `#isOut` |
- * | 26 a majority of the counted replicas, never fewer | `Choice` |
+ * | 11 a promise request names the metadata offset that it is based on | `Work.take` |
+ * | 12 any promise above the image's epoch means that an election is open | `Tracked.promised`, `#isNeeded` |
+ * | 13 used-up epochs are skipped; decisions use only the committed image | `#open`, `#refusedBy` |
+ * | 14 a candidate must be as up to date as a majority; a transfer's target goes first | `Choice` |
+ * | 15 a leader without a quorum is replaced, with backoff | `#isForced` |
+ * | 18 a replica takes part only on the disk that was counted | `#live`, `#accept`, `#promised` |
+ * | 19 a leader that has registered again must be re-elected | `leaderIsLost` |
+ * | 21 unclean elections: by config after a wait, or on request; flagged in the command | `#decideUnclean`,
+ * `wantUnclean` |
+ * | a failed replica leads only as a last resort; a stopped replica counts as a lost disk | `#isForced`, `#promised`,
+ * `#isOut` |
+ * | 26 a majority of the counted replicas is required | `Choice` |
  *
- * Partitions whose elections begin in one turn share a round: its deadlines are theirs, so hundreds of partitions cost two
- * timers. An election ends when the image has moved, never when a command was proposed. It deliberately keeps nothing that a
- * next controller would miss: promises lie in the replicas, which report them.
+ * Elections that start in the same tick share a round and its deadlines, so hundreds of partitions need only two
+ * timers. An election ends when the image changes, not when its command is proposed. By design, no state here is needed
+ * by the next controller: the replicas store their promises and report them.
  */
 import { assert } from "../base/Assert.ts"
 import type { PartitionOp } from "../metadata/Command.ts"
@@ -33,21 +36,24 @@ import { type Round, RoundClock } from "./Round.ts"
 import type { Work } from "./Work.ts"
 
 export interface Election {
-  /** The epoch that is asked for, beyond every promise known. */
+  /** The requested epoch, which is higher than every known promise. */
   readonly epoch: number
-  /** The image that it was opened on: once that has moved, so has the question. */
+  /** The leader epoch and config version when the election opened. If either changes, the election is obsolete. */
   readonly leaderEpoch: number
   readonly configVersion: number
-  /** Who is to lead if he can, of a hand-over. */
+  /** The target of a leadership transfer, which wins if it is eligible. */
   readonly target: number | undefined
-  /** Nodes that were asked. */
+  /** The nodes that were sent a promise request. */
   readonly asked: Set<number>
   readonly positions: Map<number, Point>
-  /** Undefined once a command that ends it was proposed. */
+  /** Undefined once the command that ends the election has been proposed. */
   round: Round | undefined
 }
 
-/** Who asks for an unclean election has judged the replicas that live now, not those of an hour later. */
+/**
+ * How long a request for an unclean election stays valid. The operator based it on the replicas that are up now, not an
+ * hour later.
+ */
 const UNCLEAN_REQUEST_MS = 10_000
 
 export class Elections {
@@ -55,20 +61,23 @@ export class Elections {
   readonly #isDraining: (nodeId: number) => boolean
   readonly #isGivenUp: (replica: ReplicaId) => boolean
   readonly #clock: RoundClock
-  /** The round that takes the elections of this turn. */
+  /** The round that elections opened in this tick join. */
   #forming: Round | undefined
-  /** Elections whose command was lost or refused, and partitions that wait for their backoff. */
+  /** Elections to retry after a lost or rejected command, and partitions that are waiting for their backoff. */
   readonly #retry: Revisit<Tracked>
   readonly #forced: Revisit<Tracked>
-  /** Partitions whose leader is lost and for which nobody can be asked: to be marked offline. */
+  /** Leaderless partitions with too few live replicas for an election. They will be marked offline. */
   readonly #offline: Revisit<Tracked>
-  /** Beyond `electionsMax`. An election that has timed out makes room: a silent replica holds up no others for long. */
+  /**
+   * Elections waiting because of `electionsMax`. A timed-out election frees its slot, so an unresponsive replica does
+   * not block others for long.
+   */
   readonly #queued = new Set<Tracked>()
 
   constructor(
     work: Work,
     isDraining: (nodeId: number) => boolean,
-    /** Nobody waits for this disk any more. */
+    /** Returns whether the replica's disk is considered lost for good. */
     isGivenUp: (replica: ReplicaId) => boolean
   ) {
     this.#work = work
@@ -87,14 +96,14 @@ export class Elections {
     for (const revisit of [this.#retry, this.#forced, this.#offline]) revisit.clear()
   }
 
-  /** The partition is gone. */
+  /** Drops all state of a deleted partition. */
   forget(tracked: Tracked): void {
     this.#close(tracked)
     this.#queued.delete(tracked)
     for (const revisit of [this.#retry, this.#forced, this.#offline]) revisit.delete(tracked)
   }
 
-  /** Decides what is next for a partition about which something has changed. */
+  /** Decides the next step for a partition whose state has changed. */
   review(tracked: Tracked): void {
     const { election } = tracked
     if (election !== undefined) {
@@ -103,14 +112,14 @@ export class Elections {
         if (election.round !== undefined) this.#goOn(tracked, election, election.round)
         return
       }
-      // The image has moved under it: decided, or asked about a set that is no more.
+      // The image has changed: the election was decided, or its replica set is out of date.
       this.#close(tracked)
     }
     const lost = this.leaderIsLost(tracked)
     if (!lost) tracked.leaderlessSinceMs = undefined
     else tracked.leaderlessSinceMs ??= this.#work.nowMs
     if (this.#hasRestarted(tracked)) {
-      // What the process before it said of itself is not true of this one.
+      // Reports from the leader's previous process do not apply to the new process.
       tracked.lacking = false
       tracked.offline = false
     }
@@ -125,8 +134,9 @@ export class Elections {
   }
 
   /**
-   * Whether nobody leads, or somebody who may not: gone, fenced, on another disk (rule 18), or elected before its current
-   * incarnation registered, so that it may have sent what it then lost (rule 19).
+   * Returns whether the partition has no valid leader. A leader is invalid if it is unregistered, fenced or on another
+   * disk (rule 18). It is also invalid if it was elected before its current incarnation registered, because it may have
+   * sent records that it then lost (rule 19).
    */
   leaderIsLost(tracked: Tracked): boolean {
     const leader = leaderReplica(tracked.image)
@@ -139,16 +149,23 @@ export class Elections {
     return registeredAt !== undefined && electedAt <= registeredAt
   }
 
-  /** The leader has parked for `target`: it is promised away at once. */
+  /**
+   * Returns whether the partition needs an election. A leadership transfer needs one as soon as the leader has paused
+   * appends.
+   */
   #isNeeded(tracked: Tracked, lost: boolean): boolean {
     if (lost) return true
-    // Rule 12. Somebody has promised more than the image says, so his leader no longer reaches him: resolve it.
+    // Rule 12: a replica has promised a higher epoch than the image has, so it rejects the current leader. An election
+    // resolves that.
     if (tracked.promised > tracked.image.leaderEpoch) return true
     if (tracked.handOver?.ready === true) return true
     return this.#isPassedOver(tracked, tracked.image.leader) || this.#isForced(tracked)
   }
 
-  /** A node with a full or stalled disk leads only where no healthy majority exists, so that the partition stays readable. */
+  /**
+   * Returns whether to skip a node with a full or stalled disk. Such a node leads only if there is no healthy majority,
+   * to keep the partition readable.
+   */
   #isPassedOver(tracked: Tracked, node: number): boolean {
     return isSick(this.#work.image.brokers, node) && this.#hasHealthyMajorityWithout(tracked, node)
   }
@@ -158,7 +175,10 @@ export class Elections {
     return isWritableWithout(this.#work.image.brokers, tracked.image, (node) => node === without || !isHealthy(node))
   }
 
-  /** Rule 15. Only where the others could do better, and with a growing pause, so that leadership is not passed round. */
+  /**
+   * Returns whether to replace a live leader (rule 15). That happens only if the other replicas could do better, and
+   * with exponential backoff so that leadership does not bounce between nodes.
+   */
   #isForced(tracked: Tracked): boolean {
     const { leader } = tracked.image
     if (!tracked.lacking && !tracked.offline && failureOf(this.#work, tracked, leader) === undefined) return false
@@ -176,9 +196,10 @@ export class Elections {
   }
 
   /**
-   * How many must have promised: a majority (rule 26). Where all others are given up for good, as many as share one with
-   * each majority: of two replicas that is one, which has all that was committed and without which the other commits nothing. Not while
-   * somebody may have committed by the set before (rule 17).
+   * Returns how many promises an election needs: normally a majority (rule 26). If the other replicas are lost for
+   * good, it is enough to overlap every majority. With two replicas that means one, because it has every committed
+   * record and the other cannot commit without it. This exception does not apply while a leader may still have
+   * committed under the previous replica set (rule 17).
    */
   #needed(tracked: Tracked): number {
     const { image, settledVersion } = tracked
@@ -189,13 +210,13 @@ export class Elections {
     return Math.max(remaining, counted.length - majority + 1)
   }
 
-  /** Below that nothing can come of it, unless unclean elections are allowed. */
+  /** Returns whether enough replicas are up for an election to succeed. An unclean election needs only one. */
   #canBeAsked(tracked: Tracked, live: ReadonlyArray<ReplicaId>, lost: boolean): boolean {
     if (live.length >= this.#needed(tracked)) return true
     return lost && live.length > 0 && (this.#isUncleanWanted(tracked) || this.#mayBeUnclean(tracked))
   }
 
-  /** For one election. False: there is nobody to elect. */
+  /** Allows one unclean election. Returns false if no replica is up. */
   wantUnclean(tracked: Tracked): boolean {
     if (this.#live(tracked).length === 0) return false
     tracked.wantsUncleanUntilMs = this.#work.nowMs + UNCLEAN_REQUEST_MS
@@ -212,7 +233,7 @@ export class Elections {
     return topic !== undefined && this.#work.options.uncleanElection(topic)
   }
 
-  /** Counted replicas that can be asked: a node that is up, with the disk that was counted. */
+  /** Returns the counted replicas that can vote: their node is up and has the disk that was counted. */
   #live(tracked: Tracked): ReadonlyArray<ReplicaId> {
     return countedReplicas(tracked.image).filter((replica) => this.#isLive(tracked, replica))
   }
@@ -221,14 +242,14 @@ export class Elections {
     return this.#work.isLive(replica) && failureOf(this.#work, tracked, replica.node) !== "stopped"
   }
 
-  /** The replica will never answer again. */
+  /** Returns whether the replica will never respond again. */
   #isOut(tracked: Tracked, replica: ReplicaId): boolean {
     return this.#isGivenUp(replica) || failureOf(this.#work, tracked, replica.node) === "stopped"
   }
 
   #open(tracked: Tracked, live: ReadonlyArray<ReplicaId>): void {
     const { leaderEpoch, configVersion } = tracked.image
-    // Rule 13. Beyond every promise known, so that a burnt epoch is not asked for twice.
+    // Rule 13: go above every known promise, so that a used-up epoch is not requested again.
     const epoch = Math.max(leaderEpoch, tracked.promised) + 1
     if (this.#forming === undefined || this.#forming.open === 0) {
       this.#forming = this.#clock.begin(this.#work.nowMs, 0, this.#work.random.fraction())
@@ -261,7 +282,7 @@ export class Elections {
     if (election?.round !== undefined) this.#clock.leave(election.round)
   }
 
-  /** The rest of a turn begins another round, with those for which there is room now. */
+  /** Closes the current round to new elections, and gives free slots to queued partitions. */
   endTurn(): void {
     this.#forming = undefined
     let room = this.#work.options.electionsMax - this.#clock.fresh
@@ -272,7 +293,7 @@ export class Elections {
     }
   }
 
-  // --- answers
+  // --- responses
 
   answered(nodeId: number, answer: PromiseAnswer): void {
     const tracked = this.#work.partitions.get(answer.topicId, answer.partition)
@@ -280,7 +301,7 @@ export class Elections {
     if (tracked === undefined || election?.round === undefined || !this.#accept(tracked, election, nodeId, answer))
       return
     if (answer.answer._tag === "Position") {
-      // Whoever holds a marker of this epoch or a later one would have refused.
+      // A replica with an epoch start record of this epoch or a later one would have rejected the request.
       if (answer.answer.position.epoch >= election.epoch) return
       election.positions.set(nodeId, answer.answer.position)
     } else if (answer.answer._tag === "Refused") this.#refusedBy(tracked, election, answer.answer.promised)
@@ -288,14 +309,20 @@ export class Elections {
     this.#work.urgent.add(tracked)
   }
 
-  /** An answer counts for the epoch asked, from a counted replica, on the disk that was counted (rules 1 and 18). */
+  /**
+   * Returns whether a response counts: it must be for the requested epoch, from a counted replica, on the disk that was
+   * counted (rules 1 and 18).
+   */
   #accept(tracked: Tracked, election: Election, nodeId: number, answer: PromiseAnswer): boolean {
     if (answer.epoch !== election.epoch || !election.asked.has(nodeId)) return false
     const replica = countedReplicas(tracked.image).find((one) => one.node === nodeId)
     return replica !== undefined && replica.directoryId === answer.directoryId
   }
 
-  /** Rule 13. The epoch asked for is burnt: another one, beyond the promise that stands, with everybody asked again. */
+  /**
+   * Handles a rejection (rule 13). The requested epoch is used up, so the election restarts with an epoch above the
+   * replica's promise.
+   */
   #refusedBy(tracked: Tracked, election: Election, promised: number): void {
     if (promised <= election.epoch) return
     tracked.promised = Math.max(tracked.promised, promised)
@@ -303,8 +330,8 @@ export class Elections {
   }
 
   /**
-   * Rule 12. Some replica has promised this epoch; an election that asks for less would only be refused. True when that is
-   * news.
+   * Records that a replica has promised this epoch (rule 12), and closes any election for a lower epoch, which would
+   * only be rejected. Returns whether the promise was new.
    */
   promiseAhead(tracked: Tracked, promised: number): boolean {
     if (promised <= tracked.promised) return false
@@ -327,7 +354,8 @@ export class Elections {
     const everybody = live.every(({ node }) => election.positions.has(node) || this.#isPassedOver(tracked, node))
     const needed = this.#needed(tracked)
     const isWhole = needed === majorityOf(counted.length)
-    // Who answered before he was given up may be ahead of all that are left, by what was never committed.
+    // Ignore replicas that responded and were then given up. Uncommitted records may put them ahead of all remaining
+    // replicas.
     const heard = isWhole ? counted : counted.filter((replica) => !this.#isOut(tracked, replica))
     const promised = this.#promised(tracked, election, heard)
     if (promised.length < needed) {
@@ -349,7 +377,7 @@ export class Elections {
       const position = election.positions.get(replica.node)
       const { node } = replica
       const failure = failureOf(this.#work, tracked, node)
-      // A replica that stopped after it answered may have told too low a position.
+      // A replica that stopped after it responded may have reported too low a position.
       if (position === undefined || failure === "stopped") continue
       if (this.#isPassedOver(tracked, node)) continue
       found.push({
@@ -367,7 +395,10 @@ export class Elections {
     return found
   }
 
-  /** Rule 21. On request, or where the topic allows it after the waiting time; and only among those that have answered. */
+  /**
+   * Holds an unclean election among the replicas that have responded (rule 21), either on request or, if the topic
+   * allows it, after the waiting period.
+   */
   #decideUnclean(tracked: Tracked, election: Election, promised: ReadonlyArray<Promised>): void {
     if (!this.#isUncleanWanted(tracked)) {
       const since = tracked.leaderlessSinceMs
@@ -382,9 +413,9 @@ export class Elections {
     const needed = this.#needed(tracked)
     assert(
       unclean || election.positions.size >= needed,
-      "as many have promised as share one with each majority (rule 26)"
+      "the replicas that promised must overlap every majority (rule 26)"
     )
-    assert(chosen.electable && election.epoch > tracked.image.leaderEpoch, "an election raises the epoch")
+    assert(chosen.electable && election.epoch > tracked.image.leaderEpoch, "an election must choose an electable replica and raise the epoch")
     const { isr } = tracked.image
     const isrAfter = unclean ? [chosen.node] : isr.includes(chosen.node) ? null : [...isr, chosen.node]
     this.#proposeEnd(tracked, chosen, unclean, isrAfter)
@@ -402,8 +433,9 @@ export class Elections {
   }
 
   /**
-   * Who has copied a part of a compacted log from one leader cannot go on with another, which may have forgotten tombstones of what was
-   * copied: it is added anew, and begins empty.
+   * Drops the learners of a compacted partition, so that they are added again and start empty. A learner cannot
+   * continue a partial copy from a new leader, which may have removed the tombstones for records that were already
+   * copied.
    */
   #withoutLearners({ topicId, image }: Tracked): Partial<PartitionOp> {
     const topic = this.#work.image.topicById(topicId)
@@ -411,7 +443,10 @@ export class Elections {
     return { replicas: image.replicas.filter((node) => !image.adding.includes(node)), adding: [] }
   }
 
-  /** Clients learn that they must wait, and a leader that is cut off that it is none. Nobody needs to promise for that. */
+  /**
+   * Marks the partition offline. This tells clients to wait, and tells an isolated leader that it no longer leads. It
+   * needs no promises.
+   */
   #markOffline(tracked: Tracked): void {
     const { leaderEpoch, configVersion } = tracked.image
     const epoch = tracked.election?.epoch ?? Math.max(leaderEpoch, tracked.promised) + 1
@@ -427,7 +462,10 @@ export class Elections {
     this.#proposeEnd(tracked, { node: -1, directoryId: "" }, false, null)
   }
 
-  /** The command has had its turn. One that applied needs nothing: the image moves, and with it the election ends. */
+  /**
+   * Schedules a retry if the election's command failed. A successful command changes the image, which ends the
+   * election.
+   */
   commandEnded(tracked: Tracked, failed: boolean): void {
     if (!failed || tracked.deleted || tracked.election === undefined || tracked.election.round !== undefined) return
     tracked.election = undefined
@@ -460,7 +498,7 @@ export class Elections {
     for (const tracked of round.members) if (tracked.election?.round === round) this.#work.urgent.add(tracked)
   }
 
-  /** Who has not answered is asked again, in a round that waits longer. */
+  /** Asks the replicas that have not responded again, in a new round with a longer timeout. */
   #timedOut(round: Round): void {
     const { nowMs, random, options } = this.#work
     let next: Round | undefined
@@ -477,7 +515,7 @@ export class Elections {
       }
       const live = this.#live(tracked)
       if (!this.#canBeAsked(tracked, live, lost)) {
-        // A node that comes back opens it again. Until then it costs nothing.
+        // The election reopens when a node comes back. Until then it costs nothing.
         this.#close(tracked)
         continue
       }
@@ -486,7 +524,8 @@ export class Elections {
       this.#clock.enter(next, tracked)
       election.round = next
       next.settled ||= round.settled
-      // The grace ended together with the round. A replica that is alive and does not answer would never bring another review.
+      // The grace period ended together with the round. Review now, because a live but unresponsive replica would never
+      // trigger another review.
       if (round.settled) this.#work.urgent.add(tracked)
       this.#ask(
         tracked,

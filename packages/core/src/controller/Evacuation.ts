@@ -1,12 +1,13 @@
 /**
- * Nodes that leave the cluster: gives each of their partitions another place, and says goodbye when nothing is left on them.
+ * Node decommissioning: moves every replica off a leaving node, then unregisters the node.
  *
- * Each replica gets a successor on a node that has none of its partition, of a rack that the others lack if there is one. Where every
- * node that stays has one already, the partition goes on with a replica less, until a node comes that can take it: the topic notes how
- * many it is to have (`Widening`). A node that is away only for a moment is waited for. The way there is a reassignment like any other
- * (`Reassignment`), with its bounds and its order of steps.
+ * Each replica moves to a node that does not host the partition yet, preferably in a rack that the other replicas do
+ * not cover. If every remaining node already hosts the partition, it continues with one replica fewer until a suitable
+ * node joins; the topic records its desired replication factor for that (`Widening`). If a suitable node is briefly
+ * down, the decommission waits for it. The move itself is an ordinary reassignment (`Reassignment`), with the same
+ * limits and steps.
  *
- * All of it follows from the image: a controller that begins goes on where the last one stopped.
+ * All decisions derive from the image, so a new controller continues where the previous one stopped.
  */
 import { placeReplacement } from "../metadata/Placement.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
@@ -19,11 +20,11 @@ import type { Work } from "./Work.ts"
 export class Evacuation {
   readonly #work: Work
   #leaving: ReadonlySet<number> = new Set()
-  /** Since when nodes are away, as far as this controller knows. */
+  /** When each fenced node went down, as far as this controller knows. */
   readonly #awaySinceMs = new Map<number, number>()
-  /** Partitions that nobody can take over at the moment. */
+  /** Partitions for which no replacement node is available right now. */
   readonly #waiting = new Set<Tracked>()
-  /** Topics for which it was proposed lately how many replicas they are to have. */
+  /** Topics whose desired replication factor was proposed recently. */
   readonly #noted = new Set<string>()
   #dueMs = Number.POSITIVE_INFINITY
 
@@ -43,7 +44,7 @@ export class Evacuation {
     return this.#leaving.has(node)
   }
 
-  /** Brokers, or what is wanted of them, have changed. */
+  /** Handles a change to the brokers or their desired membership. */
   follow(): void {
     const { image, nowMs, partitions, dirty } = this.#work
     this.#followAbsences()
@@ -74,8 +75,9 @@ export class Evacuation {
   }
 
   /**
-   * Before anybody else looks at the partition: a command that was decided early may have placed it on a node that is forgotten. Whatever
-   * that one's standing is: UnregisterBroker sets none.
+   * Finds replicas on unregistered nodes, where a command that was decided earlier may have placed them. Such a node
+   * counts as leaving whatever its desired membership is, because UnregisterBroker does not set one. Call this before
+   * any other review of the partition.
    */
   notice({ image: { replicas, target } }: Tracked): void {
     for (const node of replicas) this.#noticeNode(node)
@@ -89,11 +91,14 @@ export class Evacuation {
     this.#dueMs = Math.min(this.#dueMs, nowMs)
   }
 
-  /** Before the reassignments look at the partition: they take up what is wanted here. */
+  /**
+   * Requests a reassignment if the partition has a replica on a leaving node. Call this before `Reassignment` reviews
+   * the partition.
+   */
   review(tracked: Tracked): void {
     if (this.#leaving.size === 0 || tracked.changing) return
     const { image, intent } = tracked
-    // The look that finds an operator's wish written down may be the last one that anything else asks for.
+    // Check again later: once the operator's pending request is recorded, nothing else may trigger another review.
     if (intent !== undefined) {
       this.#waiting.add(tracked)
       return
@@ -101,14 +106,17 @@ export class Evacuation {
     const wanted = image.target.length > 0 ? image.target : countedReplicas(image).map(({ node }) => node)
     if (!wanted.some((node) => this.#leaving.has(node))) return
     const target = this.#successors(wanted, image.stream)
-    // With nobody to take it over the last replica stays where it is.
+    // If no node can take over, the last replica stays where it is.
     if (target.length === 0) return
     if (target.length === wanted.length || this.#mayNarrow(tracked, wanted, target)) {
       tracked.intent = { _tag: "Reassign", target }
     } else this.#waiting.add(tracked)
   }
 
-  /** Not while somebody may be back who could take it over, nor before it is known how many replicas the topic is to have. */
+  /**
+   * Returns whether the partition may lose a replica. It may not while a node that could take over might still come
+   * back, or before the topic's desired replication factor is recorded.
+   */
   #mayNarrow({ topicId }: Tracked, wanted: ReadonlyArray<number>, target: ReadonlyArray<number>): boolean {
     const { image, nowMs, options } = this.#work
     for (const [node, sinceMs] of this.#awaySinceMs) {
@@ -146,7 +154,7 @@ export class Evacuation {
         this.#leaving = new Set([...this.#leaving].filter((node) => node !== nodeId))
         continue
       }
-      // First what keeps it from coming back, then it is forgotten. Either may be lost, and is said again.
+      // First bar the node from rejoining, then unregister it. Either command may be lost, and is then proposed again.
       const isGone = standingOf(image, nodeId) === "gone"
       this.#work.proposeForNode(nodeId, isGone ? { _tag: "UnregisterNode", nodeId } : standingCommand(nodeId, "gone"))
     }

@@ -1,17 +1,21 @@
 /**
- * Replicas that have reported a failure (`node/ReplicaFailure`). Like all evidence it is volatile: a node repeats it to a new
- * controller, and after its own restart. It ends when the replica leaves the partition.
+ * Tracking of replicas that have reported a failure (`node/ReplicaFailure`). Like all reported state, a failure is
+ * volatile: the node reports it again to a new controller and after its own restart. It is cleared when the replica
+ * leaves the partition.
  */
 import type { PartitionReport } from "./Messages.ts"
 import type { Tracked } from "./PartitionTable.ts"
 import type { Work } from "./Work.ts"
 
-/** `damaged`: it answers promises and acknowledges when needed. `stopped`: it does neither, like a disk that was lost. */
+/**
+ * A `damaged` replica still responds to promise requests, and acknowledges appends when needed. A `stopped` replica
+ * does neither, like a lost disk.
+ */
 export type FailureState = "damaged" | "stopped"
 
 export interface Failed {
   readonly state: FailureState
-  /** Of the process that reported it. */
+  /** The incarnation of the process that reported the failure. */
   readonly incarnation: number | undefined
   readonly sinceMs: number
 }
@@ -21,7 +25,10 @@ export const failureOf = ({ image }: Work, { failed }: Tracked, node: number): F
   return found?.incarnation === image.brokers.get(node)?.incarnation ? found?.state : undefined
 }
 
-/** Returns whether the report is news. Under another config version it may describe a log that has been replaced since. */
+/**
+ * Records a failure report and returns whether it changed anything. A failure reported under another config version is
+ * ignored, because the log may have been replaced since.
+ */
 export const noteFailure = (
   work: Work,
   tracked: Tracked,

@@ -1,13 +1,14 @@
 /**
- * Which nodes are alive: one session a node, renewed by heartbeats, and a fence when it ends. It also records in the metadata
- * which of them report a full or stalled disk (`metadata/SickNodes`).
+ * Node liveness. Each node has a session that its heartbeats renew, and is fenced when the session expires. This module
+ * also records in the metadata which nodes report a full or stalled disk (`metadata/SickNodes`).
  *
- * | rule | here |
+ * | rule | implemented in |
  * |---|---|
- * | 16 a full session for everybody after activation; own pauses do not count | `follow`, `woke` |
- * | 18, 20 the newest incarnation on its own directory is the node | `heartbeat` |
+ * | 16 every node gets a full session after activation; controller pauses do not count | `follow`, `woke` |
+ * | 18, 20 only the newest incarnation, on its own directory, is accepted | `heartbeat` |
  *
- * It elects nobody: a committed fence or registration makes the partitions of that node dirty, and the elections see it.
+ * It holds no elections itself. A committed fence or registration marks the node's partitions dirty, and `Elections`
+ * then reviews them.
  */
 import type { BrokerImage } from "../metadata/MetadataImage.ts"
 import { replicasOn } from "../metadata/ReplayPartitions.ts"
@@ -17,14 +18,14 @@ import type { HeartbeatAnswer, NodeHeartbeat } from "./Messages.ts"
 import type { Work } from "./Work.ts"
 
 interface Session {
-  /** As the image had it when it was last looked at. */
+  /** The broker as last seen in the image. */
   broker: BrokerImage
   deadlineMs: number
-  /** The node asks to be let go. */
+  /** Whether the node has asked to shut down. */
   stopping: boolean
-  /** An operator wants it to lead nothing. */
+  /** Whether an operator has asked to move all leadership off the node. */
   drained: boolean
-  /** A fence, its removal or a note on the disk is under way. */
+  /** Whether a command to fence the node, unfence it or record its disk state is in flight. */
   commanded: boolean
 }
 
@@ -43,8 +44,8 @@ export class Liveness {
   }
 
   /**
-   * Follows the brokers of the image and answers those that are not what they were. Whoever is seen for the first time has a
-   * full session, whenever it was last heard of (rule 16).
+   * Syncs the sessions with the brokers in the image, and returns the nodes that changed. A node seen for the first
+   * time gets a full session, however old its last heartbeat is (rule 16).
    */
   follow(nowMs: number): ReadonlySet<number> {
     const { brokers } = this.#work.image
@@ -73,14 +74,15 @@ export class Liveness {
     return { broker, deadlineMs, stopping: false, drained: false, commanded: false }
   }
 
-  /** Undefined: accepted, the session is renewed. */
+  /** Renews the node's session and returns undefined, or returns the reason for rejecting the heartbeat. */
   heartbeat(nowMs: number, heartbeat: NodeHeartbeat): Extract<HeartbeatAnswer, { _tag: "Refused" }> | undefined {
     const session = this.#sessions.get(heartbeat.nodeId)
     if (session === undefined) return { _tag: "Refused", reason: "not-registered" }
     const { broker } = session
-    // Rule 20: the newer incarnation has won, the older process exits on this answer.
+    // Rule 20: the newer incarnation wins, and the older process exits when it gets this response.
     if (heartbeat.incarnation < broker.incarnation) return { _tag: "Refused", reason: "newer-incarnation" }
-    // Also the same incarnation from another directory: its registration is what tells it that it must not be here.
+    // This also covers the same incarnation on another directory. That process learns that it is not allowed when it
+    // tries to register.
     if (heartbeat.incarnation !== broker.incarnation || heartbeat.directoryId !== broker.directoryId) {
       return { _tag: "Refused", reason: "not-registered" }
     }
@@ -120,7 +122,10 @@ export class Liveness {
     this.#drainChanged(nodeId)
   }
 
-  /** Nobody else can take what a stopping node still leads: it is fenced, so that no leadership comes to it meanwhile. */
+  /**
+   * Fences a stopping node whose remaining leaderships cannot be moved, so that it is not elected again before it
+   * stops.
+   */
   release(nodeId: number): void {
     const session = this.#sessions.get(nodeId)
     if (session?.stopping === true && !session.broker.fenced) this.#fence(session, true)
@@ -130,14 +135,14 @@ export class Liveness {
     const session = this.#sessions.get(nodeId)
     if (session === undefined) return
     session.commanded = false
-    // A fence that was lost is tried again by the session's own deadline, the rest by the next heartbeat.
+    // A lost fence command is retried at the session's deadline. Other lost commands are retried on the next heartbeat.
     if (lost) session.deadlineMs = Math.max(session.deadlineMs, nowMs + this.#work.options.retryMs)
   }
 
   /**
-   * Called before each input is handled. A deadline that is overdue by more than a heartbeat says that this controller was
-   * itself paused: the time since it last ran counts against nobody (rule 16), since the heartbeats of that time may still
-   * wait in its sockets.
+   * Compensates for controller pauses; called before each input. A deadline that is overdue by more than one heartbeat
+   * interval means that this controller was paused. The pause then counts against no session (rule 16), because
+   * heartbeats from that time may still be waiting in the sockets.
    */
   woke(nowMs: number): void {
     const pausedMs = nowMs - this.#lastRunMs
@@ -175,7 +180,7 @@ export class Liveness {
   #noteDisk(session: Session, problem: DiskProblem | undefined): void {
     const { image } = this.#work
     const { nodeId } = session.broker
-    // The note is a registration: it would bring back a node that is being unregistered.
+    // The disk state is recorded through a registration, which would bring back a node that is being unregistered.
     if (session.commanded || (isLeaving(image, nodeId) && replicasOn(image, nodeId) === 0)) return
     session.commanded = true
     this.#work.proposeForNode(nodeId, noteDiskProblem(session.broker, problem))

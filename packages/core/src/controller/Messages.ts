@@ -1,14 +1,15 @@
 /**
- * What nodes and operators say to the controller, and what it wants done. Plain data. Partitions are named by topic id, never
- * by topic name (rule 30).
+ * The controller's inputs from nodes and operators, and its outputs, as plain data. Partitions are identified by topic
+ * id, never by topic name (rule 30).
  */
 import type { Command } from "../metadata/Command.ts"
 import type { DiskProblem } from "../metadata/SickNodes.ts"
 import type { Point } from "../replication/Point.ts"
 
 /**
- * One fact about one replica on the node that reports it. Epoch and config version are those under which it became true: a
- * report under others than the image's is dropped (rule 30), but for `PromiseAhead`, since a promise never falls.
+ * A fact that a node reports about one of its replicas, with the epoch and config version under which it became true.
+ * The controller drops a report if these differ from the image (rule 30), except for `PromiseAhead`, because a promise
+ * never decreases.
  */
 export interface PartitionReport {
   readonly topicId: string
@@ -19,23 +20,23 @@ export interface PartitionReport {
 }
 
 export type Report =
-  /** Of the leader: these replicas keep up. */
+  /** From the leader: these replicas are in sync. */
   | { readonly _tag: "InSync"; readonly isr: ReadonlyArray<number> }
-  /** Of the leader: the config version is in force and safe under its own quorum (rule 17). */
+  /** From the leader: the config version is in effect and safe under its own quorum (rule 17). */
   | { readonly _tag: "Confirmed" }
-  /** Of the leader: this learner may be counted. */
+  /** From the leader: this learner has caught up and may be counted. */
   | { readonly _tag: "CaughtUp"; readonly node: number; readonly directoryId: string }
-  /** Of any replica: it has promised an epoch beyond the image's (rule 12). */
+  /** From any replica: it has promised a higher epoch than the image has (rule 12). */
   | { readonly _tag: "PromiseAhead"; readonly promised: number }
-  /** Of the leader: it has lacked its quorum for too long, or has it again (rule 15). */
+  /** From the leader: it has lacked a quorum for too long, or has regained it (rule 15). */
   | { readonly _tag: "Quorum"; readonly lacking: boolean }
-  /** Of the leader: the target holds everything and appends are parked; or it was given up (rule 14). */
+  /** From the leader: the target has every record and appends are paused, or the transfer was aborted (rule 14). */
   | { readonly _tag: "HandOver"; readonly target: number; readonly ready: boolean }
-  /** Of the leader: it takes requests in this epoch (rule 24). */
+  /** From the leader: it accepts requests in this epoch (rule 24). */
   | { readonly _tag: "Serves" }
   /**
-   * Of any replica: it has failed (`node/ReplicaFailure`), or the damage is gone. Without `replica`, and for a controller of the first
-   * release, it counts from the leader only, which is replaced (rule 15).
+   * From any replica: it has failed (`node/ReplicaFailure`) or has been repaired. If `replica` is absent, or the
+   * controller runs the first release, only a report from the leader counts, and that leader is replaced (rule 15).
    */
   | { readonly _tag: "Offline"; readonly reason: string; readonly replica?: "damaged" | "stopped" | "repaired" }
 
@@ -43,45 +44,51 @@ export interface NodeHeartbeat {
   readonly nodeId: number
   readonly directoryId: string
   readonly incarnation: number
-  /** End offset of the metadata that the node has applied. */
+  /** The end offset of the metadata that the node has applied. */
   readonly appliedOffset: number
-  /** By the node's own clock; comes back with the answer. */
+  /** The send time on the node's own clock. The response echoes it. */
   readonly askedMs?: number
   readonly wantsToStop: boolean
   /** Absent while the node's disk is healthy. */
   readonly disk?: DiskProblem
-  /** What changed since the last acknowledged heartbeat; everything after a change of the controller or of the node. */
+  /**
+   * The reports that changed since the last acknowledged heartbeat, or all reports after a controller change or node
+   * restart.
+   */
   readonly partitions: ReadonlyArray<PartitionReport>
 }
 
 export type HeartbeatAnswer =
   | { readonly _tag: "Accepted"; readonly fenced: boolean; readonly mayStop: boolean }
-  /** `newer-incarnation`: another process has registered under this id, so this one exits (rule 20). */
+  /** `newer-incarnation`: another process has registered with this node id, so this process must exit (rule 20). */
   | { readonly _tag: "Refused"; readonly reason: "newer-incarnation" | "not-registered" | "not-controller" }
 
 export interface PromiseAnswer {
   readonly topicId: string
   readonly partition: number
-  /** The epoch asked. */
+  /** The requested epoch. */
   readonly epoch: number
-  /** Directory of the replica that answers. */
+  /** The directory id of the responding replica. */
   readonly directoryId: string
   readonly answer:
     | { readonly _tag: "Position"; readonly position: Point }
     | { readonly _tag: "Refused"; readonly promised: number }
-    /** The node has not applied the metadata that the question refers to (rule 11). */
+    /** The node has not yet applied the metadata that the request is based on (rule 11). */
     | { readonly _tag: "NotYet" }
     | { readonly _tag: "NotHosted" }
 }
 
-/** One call to one node for all partitions. A node answers once it has applied the metadata to `metadataOffset` (rule 11). */
+/**
+ * A batch of promise requests for one node. The node responds once it has applied the metadata up to `metadataOffset`
+ * (rule 11).
+ */
 export interface PromiseRequest {
   readonly nodeId: number
   readonly metadataOffset: number
   readonly partitions: ReadonlyArray<{ readonly topicId: string; readonly partition: number; readonly epoch: number }>
 }
 
-/** To the leader `nodeId`: let `target` catch up to the last record and park appends (rule 14). */
+/** Asks the leader `nodeId` to pause appends and let `target` catch up to the last record (rule 14). */
 export interface HandOverRequest {
   readonly nodeId: number
   readonly topicId: string
@@ -91,9 +98,9 @@ export interface HandOverRequest {
 }
 
 export interface ControllerReady {
-  /** To be proposed in this order. Each ticket comes back once through `commandEnded`. */
+  /** The commands to propose, in order. Pass each ticket back exactly once through `commandEnded`. */
   readonly commands: ReadonlyArray<{ readonly ticket: number; readonly command: Command }>
-  /** At most one a node. They may be lost: the controller asks again. */
+  /** At most one request per node. Requests may be lost; the controller retries. */
   readonly promises: ReadonlyArray<PromiseRequest>
   readonly handOvers: ReadonlyArray<HandOverRequest>
 }

@@ -1,9 +1,10 @@
 /**
- * Every partition of the committed image with what the controller knows about it beyond the image: evidence of its leader and
- * work under way. All of it is volatile; a new controller learns it again from the first heartbeats.
+ * The controller's table of partitions. Each entry holds a partition of the committed image, the facts that its leader
+ * has reported, and any work in progress. The table is volatile: a new controller rebuilds it from the image and the
+ * first heartbeats.
  *
- * Bounded by the partitions of the image. An entry is dropped with its topic, and evidence when the epoch or the config
- * version that it speaks of is no longer current (rule 30).
+ * Its size is bounded by the number of partitions. An entry is dropped with its topic, and a reported fact is dropped
+ * when its epoch or config version is no longer current (rule 30).
  */
 import { assert } from "../base/Assert.ts"
 import type { PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
@@ -14,51 +15,57 @@ import type { Failed } from "./Failures.ts"
 
 export interface HandOver {
   readonly target: number
-  /** The leader has parked its appends and the target holds everything. */
+  /** Whether the leader has paused appends and the target has every record. */
   ready: boolean
 }
 
-/** What an operator wants of a partition's replicas, until the image says it. */
+/** A requested reassignment that is not in the image yet. */
 export type Intent = { readonly _tag: "Reassign"; readonly target: ReadonlyArray<number> }
 
 export interface Tracked {
   readonly topicId: string
   readonly partition: number
-  /** As committed. */
+  /** The committed state of the partition. */
   image: PartitionImage
   deleted: boolean
 
-  // evidence of the leader of image.leaderEpoch, under image.configVersion
+  // Reported by the leader of image.leaderEpoch, under image.configVersion.
   confirmed: boolean
-  /** The config version that a leader has confirmed last: whatever leads since commits by that set, in later epochs too. */
+  /**
+   * The last config version that a leader confirmed. Every leader from then on commits under that replica set, also in
+   * later epochs.
+   */
   settledVersion: number
   caughtUp: ReplicaId | undefined
   inSync: ReadonlyArray<number> | undefined
-  // evidence of the leader of image.leaderEpoch
+  // Reported by the leader of image.leaderEpoch.
   serves: boolean
   lacking: boolean
   offline: boolean
-  /** By node: read it with `failureOf`. */
+  /** Replica failures by node id. Read them with `failureOf`. */
   failed: Map<number, Failed> | undefined
 
-  /** The greatest epoch that some replica may have promised. Beyond image.leaderEpoch: an election is open (rule 12). */
+  /**
+   * The highest epoch that any replica may have promised. If it is above image.leaderEpoch, an election is open (rule
+   * 12).
+   */
   promised: number
   election: Election | undefined
-  /** Since when the partition has had no leader that could serve. */
+  /** When the partition lost its last usable leader. */
   leaderlessSinceMs: number | undefined
-  /** Elections because the leader lacked its quorum, one after the other (rule 15). */
+  /** The number of consecutive elections held because the leader lacked a quorum (rule 15). */
   forced: number
   forcedAtMs: number
 
   handOver: HandOver | undefined
-  /** An operator wants the preferred replica to lead. */
+  /** Whether an operator has requested a preferred leader election. */
   wantsPreferred: boolean
-  /** Until then an operator's request for an unclean election holds. */
+  /** When an operator's request for an unclean election expires. */
   wantsUncleanUntilMs: number | undefined
   intent: Intent | undefined
-  /** A command that changes the replicas is under way. */
+  /** Whether a command that changes the replicas is in flight. */
   changing: boolean
-  /** A command that changes the in-sync set is under way. */
+  /** Whether a command that changes the in-sync set is in flight. */
   reporting: boolean
 }
 
@@ -74,27 +81,30 @@ export class PartitionTable {
     return this.#topics.get(topicId) ?? []
   }
 
-  /** In the order in which they came. */
+  /** Yields all partitions in insertion order. */
   *all(): Iterable<Tracked> {
     for (const partitions of this.#topics.values()) yield* partitions
   }
 
-  /** Those with a replica on this node or on their way to it, in the same order. No generator: a fence walks all of them in one turn. */
+  /**
+   * Visits the partitions that have a replica on the node or are being reassigned to it, in insertion order. This is
+   * not a generator, because fencing a node scans all partitions in one tick.
+   */
   forEachOn(node: number, visit: (tracked: Tracked) => void): void {
     for (const partitions of this.#topics.values()) {
       for (const tracked of partitions) if (countsOn(tracked, node)) visit(tracked)
     }
   }
 
-  /** Partitions that the image says this node leads. */
+  /** Returns the partitions that the node leads according to the image. */
   ledBy(node: number): ReadonlySet<Tracked> {
     return this.#ledBy.get(node) ?? NONE
   }
 
-  /** Takes the topic's partitions from `from` on. */
+  /** Starts tracking the topic's partitions, beginning at index `from`. */
   add(topic: TopicImage, from: number): ReadonlyArray<Tracked> {
     const partitions = this.#topics.get(topic.topicId) ?? []
-    assert(partitions.length === from, "partitions are tracked from 0 on, without gaps")
+    assert(partitions.length === from, "partitions must be tracked from 0, without gaps")
     this.#topics.set(topic.topicId, partitions)
     for (const image of topic.partitions.slice(from)) {
       const tracked = track(topic.topicId, image)
@@ -114,18 +124,21 @@ export class PartitionTable {
     return partitions
   }
 
-  /** Follows the image, and forgets the evidence that no longer speaks of it. Says whether the epoch has moved. */
+  /**
+   * Updates an entry from the image and drops the reported facts that have become stale. Returns whether the epoch
+   * changed.
+   */
   update(tracked: Tracked, image: PartitionImage): boolean {
     const before = tracked.image
-    assert(image.leaderEpoch >= before.leaderEpoch, "leader epochs never fall")
-    assert(image.configVersion >= before.configVersion, "config versions never fall")
+    assert(image.leaderEpoch >= before.leaderEpoch, "a leader epoch must not decrease")
+    assert(image.configVersion >= before.configVersion, "a config version must not decrease")
     const epochMoved = image.leaderEpoch !== before.leaderEpoch
     if (epochMoved || image.configVersion !== before.configVersion) {
       tracked.confirmed = false
       tracked.caughtUp = undefined
       tracked.inSync = undefined
     }
-    // A learner that comes is a version, and changes no quorum.
+    // Adding a learner raises the version but does not change the quorum.
     const isNext = tracked.settledVersion === before.configVersion && image.configVersion === before.configVersion + 1
     if (isSettled(image) || (isNext && countsAlike(before, image))) {
       tracked.settledVersion = image.configVersion
@@ -161,13 +174,19 @@ export class PartitionTable {
   }
 }
 
-/** A partition that is only on its way to a node counts on it, too: it would wait for ever for one that is forgotten. */
+/**
+ * Returns whether the node is a current or target replica. Targets count because a reassignment would wait forever for
+ * an unregistered node.
+ */
 export const countsOn = ({ image }: Tracked, node: number): boolean =>
   image.replicas.includes(node) || image.target.includes(node)
 
 const NONE: ReadonlySet<Tracked> = new Set()
 
-/** Of successive versions, which differ by one counted replica at most (rule 17). */
+/**
+ * Returns whether two successive versions have the same counted replicas. Comparing sizes is enough, because they
+ * differ by one replica at most (rule 17).
+ */
 const countsAlike = (a: PartitionImage, b: PartitionImage): boolean =>
   a.replicas.length - a.adding.length === b.replicas.length - b.adding.length
 

@@ -1,14 +1,14 @@
 /**
- * Carrying out reassignments: proposes the steps of `ReassignmentPlan` when their evidence is there.
+ * Reassignment execution: proposes each step of `ReassignmentPlan` once the leader has reported that the step is safe.
  *
- * | rule | here |
+ * | rule | implemented in |
  * |---|---|
- * | 17 counted replicas change only under a confirmation of the current (epoch, config version) | `#propose` |
- * | 18 a learner is counted on the disk that had caught up | `#propose`, `countedDirectory` |
- * | 36 a majority of the new set holds every committed record before the set changes | `#next` |
+ * | 17 counted replicas change only after the current (epoch, config version) is confirmed | `#propose` |
+ * | 18 a learner is counted only on the disk that caught up | `#propose`, `countedDirectory` |
+ * | 36 a majority of the new set has every committed record before the set changes | `#next` |
  *
- * At most `reassignmentsMax` partitions have a learner at once; the others wait in the order in which they came. It moves no
- * leadership: `mustMoveLeader` tells the balance that one has to go.
+ * At most `reassignmentsMax` partitions have a learner at once; the others wait in arrival order. This module never
+ * moves leadership. Instead, `mustMoveLeader` tells the balancer when a leader has to move.
  */
 import { assert } from "../base/Assert.ts"
 import type { PartitionOp } from "../metadata/Command.ts"
@@ -27,7 +27,7 @@ export class Reassignment {
   /** Partitions with a learner whose node is up. */
   readonly #learning = new Set<Tracked>()
   readonly #waiting = new Set<Tracked>()
-  /** Removals that wait until every node runs a release with joint quorums. */
+  /** Removals that are waiting for every node to run a release that supports joint quorums. */
   readonly #awaitingUpgrade = new Set<Tracked>()
   readonly #retry: Revisit<Tracked>
   readonly #isGivenUp: (replica: ReplicaId) => boolean
@@ -66,8 +66,9 @@ export class Reassignment {
   }
 
   /**
-   * The leader need not wait `replica.lag.time.max.ms` to learn that it lacks this replica: it has stopped, or its node runs with another
-   * disk (rule 18). A node that was removed while it was down may still return, so it gets that time.
+   * Returns whether the replica is known never to respond, so that there is no need to wait `replica.lag.time.max.ms`
+   * for the leader to notice: it has stopped, or its node now runs on another disk (rule 18). A node that was removed
+   * while it was down may still return, so it gets the full time.
    */
   #neverAnswers(tracked: Tracked, node: number): boolean {
     const { image, settledVersion } = tracked
@@ -79,7 +80,9 @@ export class Reassignment {
     )
   }
 
-  /** A learner that fails again and again must not be copied in a tight loop. */
+  /**
+   * Delays the retry of a learner that has just failed, so that repeated failures do not copy the log in a tight loop.
+   */
   #waitsForFailedLearner(tracked: Tracked): boolean {
     const { nowMs, options } = this.#work
     const isRecent = (node: number) =>
@@ -89,7 +92,7 @@ export class Reassignment {
     return true
   }
 
-  /** `healthy`: a leader is there and no election is open. */
+  /** Proposes the next step, if any. `healthy`: the partition has a leader and no open election. */
   review(tracked: Tracked, healthy: boolean): void {
     this.#followSlot(tracked)
     if (tracked.changing || this.#retry.has(tracked)) return
@@ -101,8 +104,9 @@ export class Reassignment {
   }
 
   /**
-   * Rule 36. A change is announced in a config version of its own, and made when the leader has confirmed that version. The
-   * announcement is withdrawn if the plan changes or the new set falls behind, so that the current set can commit again.
+   * Returns the next operation (rule 36). A change is first announced in its own config version, and is made once the
+   * leader has confirmed that version. The announcement is withdrawn if the plan changes or the new set lags, so that
+   * the current set can commit again.
    */
   #next(tracked: Tracked, step: Step): Partial<PartitionOp> | undefined {
     const { image } = tracked
@@ -123,7 +127,7 @@ export class Reassignment {
     return nodesWithout(this.#work.image, { _tag: "JointQuorum" }).length === 0
   }
 
-  /** Without joint quorums only those steps are taken that delete no copy of a record. */
+  /** Allows only the steps that delete no copy of a record, for use until all nodes support joint quorums. */
   #duringUpgrade(tracked: Tracked, step: Step): Partial<PartitionOp> | undefined {
     const dropped = countedReplicas(tracked.image).find(({ node }) => step._tag === "Remove" && step.node === node)
     if (dropped === undefined || this.#isGivenUp(dropped) || this.#isStopped(tracked, dropped.node))
@@ -132,7 +136,10 @@ export class Reassignment {
     return undefined
   }
 
-  /** A learner on a node that is away, or without a leader, holds no place: others go on meanwhile. */
+  /**
+   * Updates the partition's reassignment slot. It holds no slot while it has no leader or its learner's node is down,
+   * so that others can proceed.
+   */
   #followSlot(tracked: Tracked): void {
     const { adding, leader } = tracked.image
     const { brokers } = this.#work.image
@@ -140,7 +147,7 @@ export class Reassignment {
     else if (!tracked.changing) this.#learning.delete(tracked)
   }
 
-  /** Places that are free go to those who wait. One that cannot take its place leaves it free for the next turn. */
+  /** Gives free slots to waiting partitions. A slot that a partition cannot use stays free for the next tick. */
   endTurn(): void {
     if (this.#awaitingUpgrade.size > 0 && this.#isUpgraded()) {
       for (const tracked of this.#awaitingUpgrade) this.#work.dirty.add(tracked)
@@ -154,7 +161,7 @@ export class Reassignment {
     }
   }
 
-  /** Writes down what the operator wants. False when the image says it already. */
+  /** Proposes the requested target. Returns false if the image already has it. */
   #follow(tracked: Tracked, intent: Intent): boolean {
     const { image } = tracked
     const counted = countedReplicas(image).map(({ node }) => node)
@@ -169,12 +176,12 @@ export class Reassignment {
       removing: counted.filter((node) => !wanted.includes(node)),
       target: wanted
     })
-    // Kept until the command has applied: a lost one is proposed again.
+    // Keep the request until the command is applied, so that a lost command is proposed again.
     tracked.intent = intent
     return true
   }
 
-  /** The op of a step, or undefined while its evidence is missing. */
+  /** Returns the operation for a step, or undefined until the leader has sent the reports that the step needs. */
   #propose(tracked: Tracked, step: Step): Partial<PartitionOp> | undefined {
     const { image } = tracked
     switch (step._tag) {
@@ -182,7 +189,8 @@ export class Reassignment {
       case "MoveLeader":
         return undefined
       case "Count": {
-        // Rule 17: the last change is safe under its own quorum. Rule 18: this very disk holds the log.
+        // The previous change must be safe under its own quorum (rule 17), and this exact disk must hold the log (rule
+        // 18).
         const { learner } = step
         const ready = tracked.caughtUp?.node === learner.node && tracked.caughtUp.directoryId === learner.directoryId
         if (!tracked.confirmed || !ready) return undefined
@@ -190,8 +198,9 @@ export class Reassignment {
       }
       case "Abandon":
       case "Remove": {
-        assert(step.node !== image.leader, "a leader is never removed while it leads (rule 17)")
-        // The leader has all that was committed, and each election in the set that is left will ask it.
+        assert(step.node !== image.leader, "the current leader must not be removed (rule 17)")
+        // Abandoning is safe: the leader has every committed record, and every election in the remaining set will
+        // include it.
         const lacksQuorum = tracked.lacking || (tracked.serves && this.#neverAnswers(tracked, step.node))
         if (!tracked.confirmed && !(step._tag === "Abandon" && lacksQuorum)) return undefined
         return {
@@ -214,9 +223,11 @@ export class Reassignment {
           adding: image.adding.filter((node) => !step.nodes.includes(node))
         }
       case "Finish":
-        // A partition without a target has a confirmed set: so the next controller knows it, too.
+        // Clear the target only once the set is confirmed. The next controller can then treat any partition without a
+        // target as confirmed.
         if (tracked.settledVersion !== image.configVersion) return undefined
-        // Nothing counted changes: only the order of preference, and that it is done.
+        // The counted replicas stay the same. This only sets the order of preference and marks the reassignment as
+        // done.
         return { replicas: image.target, removing: [], target: [] }
     }
   }

@@ -1,11 +1,13 @@
 /**
- * The next step of a reassignment, from the image alone: one replica at a time (rule 17).
+ * Reassignment planning: computes the next step from the image alone, changing one replica at a time (rule 17).
  *
- * A missing replica is added as a learner, counted when it has caught up, and then one that is no longer wanted is removed,
- * the leader last and never while it leads. A replica whose disk was lost is removed first and then added like any other
- * (rule 18). `target` of the image remembers where this leads, so a new controller goes on where the last one stopped.
+ * A missing replica is added as a learner and is counted once it has caught up. Then an unwanted replica is removed.
+ * The leader's replica is removed last, after leadership has moved. A replica whose disk was lost is first removed and
+ * then added like a new replica (rule 18). The image stores the goal in `target`, so a new controller continues where
+ * the previous one stopped.
  *
- * A failed replica goes the way of a lost disk. While a counted replica is damaged, no healthy one is removed.
+ * A failed replica is replaced in the same way as a lost disk. No healthy replica is removed while a counted replica is
+ * damaged.
  */
 import type { BrokerImage, PartitionImage } from "../metadata/MetadataImage.ts"
 import { originalOf } from "../metadata/Move.ts"
@@ -15,15 +17,18 @@ import type { FailureState } from "./Failures.ts"
 
 export type Step =
   | { readonly _tag: "None" }
-  /** Needs a confirmation, and the report that it has caught up. */
+  /** Requires a confirmed config version and a report that the learner has caught up. */
   | { readonly _tag: "Count"; readonly learner: ReplicaId }
-  /** Needs a confirmation. */
+  /** Requires a confirmed config version. */
   | { readonly _tag: "Remove"; readonly node: number; readonly target: ReadonlyArray<number> }
-  /** Like `Remove`, where so many will not come back that no confirmation ever can: the leader's word that it lacks a quorum is enough. */
+  /**
+   * Like `Remove`, for when so many replicas are lost for good that no version can be confirmed. The leader's report
+   * that it lacks a quorum is enough.
+   */
   | { readonly _tag: "Abandon"; readonly node: number; readonly target: ReadonlyArray<number> }
   | { readonly _tag: "Add"; readonly node: number }
   | { readonly _tag: "DropLearners"; readonly nodes: ReadonlyArray<number> }
-  /** Only the leader is left to be removed: somebody of the target must lead first. */
+  /** Only the leader is left to remove, so leadership must first move to a target replica. */
   | { readonly _tag: "MoveLeader" }
   | { readonly _tag: "Finish" }
 
@@ -31,7 +36,7 @@ const NONE: Step = { _tag: "None" }
 
 export type FailureOf = (node: number) => FailureState | undefined
 
-/** `isGivenUp`: nobody waits for this disk any more. */
+/** Returns the next step. `isGivenUp` tells whether a replica's disk is considered lost for good. */
 export const nextStep = (
   partition: PartitionImage,
   brokers: ReadonlyMap<number, BrokerImage>,
@@ -47,14 +52,16 @@ export const nextStep = (
   const keepsQuorum = (after: ReadonlyArray<ReplicaId>) => hasLiveMajority(after, brokers, isStopped)
   const without = (gone: ReplicaId) => counted.filter((replica) => replica !== gone)
   const givenUp = counted.filter((one) => one.node !== partition.leader && (isGivenUp(one) || isStopped(one)))
-  // Not for those who are merely away. This way it ends at a set in which those left are a bare majority: no election is without the leader.
+  // Replicas that are only down are never abandoned. Abandoning stops once the survivors are a bare majority, so every
+  // election includes the leader.
   if (counted.length - givenUp.length < majorityOf(counted.length)) {
     return { _tag: "Abandon", node: givenUp[0]!.node, target: wanted }
   }
   if (lost !== undefined) {
     return keepsQuorum(without(lost)) ? { _tag: "Remove", node: lost.node, target: wanted } : NONE
   }
-  // One at a time, and only from a healthy leader: the damaged replicas may hold the only copies of different records.
+  // Replace one replica at a time, and only from a healthy leader: each damaged replica may hold the only copy of some
+  // records.
   const mayReplace = failureOf(partition.leader) === undefined && counted.length >= wanted.length
   if (damaged !== undefined && mayReplace && keepsQuorum(without(damaged))) {
     return { _tag: "Remove", node: damaged.node, target: wanted }
@@ -70,7 +77,7 @@ export const nextStep = (
   }
   const surplus = counted.filter(({ node }) => !wanted.includes(node))
   const missing = wanted.filter((node) => !partition.replicas.includes(node))
-  // Nodes that are registered can be added; the others are waited for.
+  // Only registered nodes can be added. The reassignment waits for the others.
   const addable = missing.find((node) => brokers.has(node))
   if (surplus.length > 0 && (counted.length > wanted.length || missing.length === 0)) {
     if (damaged !== undefined) return NONE
@@ -84,8 +91,8 @@ export const nextStep = (
 }
 
 /**
- * Whether the set would have a quorum as things are. A step that leaves none is not taken: the partition could neither commit
- * nor confirm the next one, and a disk that is lost then could never be repaired.
+ * Returns whether a majority of the set is up. A step that would leave no quorum is not taken: the partition could
+ * neither commit nor confirm the next step, so a disk lost in that state could never be replaced.
  */
 const hasLiveMajority = (
   set: ReadonlyArray<ReplicaId>,
@@ -94,8 +101,9 @@ const hasLiveMajority = (
 ): boolean => set.filter((replica) => isLive(brokers, replica) && !isStopped(replica)).length >= majorityOf(set.length)
 
 /**
- * A counted replica whose node is back with another disk (rule 18). Not one whose node is away: it may come back with its
- * data. Never the last one, nor the leader: without them there is nothing to copy from.
+ * Finds a counted replica whose node has come back with another disk (rule 18). A node that is down does not qualify,
+ * because it may return with its data. Neither does the last replica or the leader, because there would be nothing left
+ * to copy from.
  */
 const lostReplica = (
   partition: PartitionImage,
@@ -110,8 +118,9 @@ const lostReplica = (
 }
 
 /**
- * The node whose change `step` must announce first, so that the leader commits by a joint quorum (rule 36). A majority of an even
- * set is a majority of every set that differs by one replica, so only a change of an odd set needs that.
+ * Returns the node whose addition or removal must be announced before `step`, so that the leader commits with a joint
+ * quorum (rule 36). Only a change to an odd-sized set needs this: a majority of an even-sized set is a majority of
+ * every set that differs by one replica.
  */
 export const nodeToAnnounce = (partition: PartitionImage, step: Step): number | undefined => {
   if (countedReplicas(partition).length % 2 === 0) return undefined
@@ -119,8 +128,8 @@ export const nodeToAnnounce = (partition: PartitionImage, step: Step): number | 
 }
 
 /**
- * Whether a majority of the set after the change of `node` keeps up. If not, a joint quorum would block writes. `helps`: a replica
- * that acknowledges although it is not in the in-sync set.
+ * Returns whether a majority of the set is in sync after `node` is added or removed. If not, a joint quorum would block
+ * writes. `helps` identifies replicas that acknowledge appends although they are not in the in-sync set.
  */
 export const nextSetKeepsUp = (
   partition: PartitionImage,
@@ -136,17 +145,18 @@ export const nextSetKeepsUp = (
 }
 
 /**
- * Where a cancelled reassignment ends: at the original replicas. If an earlier release did not record them, the counted replicas
- * stay, except for the additional one of an exchange.
+ * Returns the target of a canceled reassignment: the original replicas. If an earlier release did not record them, the
+ * counted replicas stay, except for the one extra replica of a swap in progress.
  */
 export const cancelledTarget = (partition: PartitionImage): ReadonlyArray<number> => {
   if (originalOf(partition).length > 0) return originalOf(partition)
   const counted = countedReplicas(partition).map(({ node }) => node)
   if (partition.target.length === 0) return counted
-  // With more than one too many it was on its way to fewer replicas, which is what is cancelled.
+  // More than one extra replica means that the reassignment was reducing the replication factor, so canceling keeps
+  // them all.
   if (counted.length !== partition.target.length + 1) return counted
   const surplus = counted.filter((node) => !partition.target.includes(node))
-  // The leader goes last: it would have to hand over first.
+  // Avoid removing the leader, which would need a leadership transfer first.
   const going = surplus.find((node) => node !== partition.leader) ?? surplus[0]
   return counted.filter((node) => node !== going)
 }

@@ -1,9 +1,10 @@
 /**
- * Reports of nodes about partitions. One that speaks of an epoch, a config version or a leader that is no longer current is
- * dropped (rule 30): the node reports again when it has applied what has changed.
+ * Handling of the partition reports that nodes send with their heartbeats. A report for an epoch, config version or
+ * leader that is no longer current is dropped (rule 30). The node reports again once it has applied the change.
  *
- * A node may be ahead of the image here: the log's leader applies only what is durable on its own disk, and others may be
- * quicker. Such reports wait until the image has come as far. Bounded: one of each kind a node and partition.
+ * A node can be ahead of the controller's image, because the metadata leader applies only entries that are durable on
+ * its own disk, and other nodes may be faster. Reports from such a node are held until the image catches up. At most
+ * one report of each kind is held per node and partition.
  */
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { Balance } from "./Balance.ts"
@@ -35,7 +36,7 @@ export class Reports {
     this.#ahead.clear()
   }
 
-  /** Of a heartbeat that was accepted. */
+  /** Handles the reports of an accepted heartbeat. */
   heard(heartbeat: NodeHeartbeat): void {
     const isAhead = heartbeat.appliedOffset > this.#work.image.offset
     for (const report of heartbeat.partitions) {
@@ -44,7 +45,7 @@ export class Reports {
     }
   }
 
-  /** The image has moved on. */
+  /** Handles the held reports that the image has now caught up with. */
   followed(): void {
     for (const [nodeId, ahead] of this.#ahead) {
       if (ahead.appliedOffset > this.#work.image.offset) continue
@@ -86,7 +87,7 @@ export class Reports {
     if (isNews) this.#work.dirty.add(tracked)
   }
 
-  /** True when it says something that was not known: what is repeated costs nothing. */
+  /** Applies a report from the leader. Returns whether it changed anything, so that repeated reports cause no work. */
   #fromLeader(tracked: Tracked, { report }: PartitionReport): boolean {
     switch (report._tag) {
       case "InSync": {
@@ -124,7 +125,10 @@ export class Reports {
     return before !== value
   }
 
-  /** Rule 12. Of a replica on the disk that is counted: no other one has a promise that binds. */
+  /**
+   * Handles a promise above the image's epoch (rule 12). Only the promise of a counted replica, on the disk that was
+   * counted, is binding.
+   */
   #promiseAhead(tracked: Tracked, nodeId: number, promised: number): boolean {
     const replica = countedReplicas(tracked.image).find((one) => one.node === nodeId)
     if (replica === undefined || this.#work.image.brokers.get(nodeId)?.directoryId !== replica.directoryId) return false
@@ -136,7 +140,7 @@ const ofCurrentLeader = (tracked: Tracked, nodeId: number, report: PartitionRepo
   const { leader, leaderEpoch, configVersion } = tracked.image
   if (leader !== nodeId || report.epoch !== leaderEpoch) return false
   switch (report.report._tag) {
-    // What speaks of the replica set holds for one version of it.
+    // Reports about the replica set are valid for one config version only.
     case "InSync":
     case "Confirmed":
     case "CaughtUp":

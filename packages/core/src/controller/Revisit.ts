@@ -1,6 +1,6 @@
 /**
- * Things to look at again, all together: the first one put in starts a period, and at its end everything is handed out. One
- * deadline however many wait, none while nothing waits.
+ * A set of items to revisit together after a delay. Adding the first item starts the delay, and all items are released
+ * when it ends. There is one deadline however many items wait, and none while the set is empty.
  */
 export class Revisit<A> {
   readonly #periodMs: number
@@ -28,7 +28,7 @@ export class Revisit<A> {
     if (this.#items.delete(item) && this.#items.size === 0) this.#deadline = Number.POSITIVE_INFINITY
   }
 
-  /** Everything, in the order in which it came, once the period has ended. */
+  /** Removes and returns all items in insertion order if the delay has ended. */
   take(nowMs: number): ReadonlyArray<A> {
     if (nowMs < this.#deadline) return []
     const items = [...this.#items]

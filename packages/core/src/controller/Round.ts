@@ -1,6 +1,7 @@
 /**
- * The clock of elections. Those that begin in one turn form a round with one deadline: first the end of the grace that starts
- * when one of them has a majority, then the time at which whoever has not answered is asked again.
+ * Election timers. Elections that start in the same tick form a round with one deadline. Once any of them has a
+ * majority, that deadline is the end of a short grace period. Otherwise it is the timeout after which unresponsive
+ * replicas are asked again.
  */
 import { assert } from "../base/Assert.ts"
 import { type DeadlineHandle, DeadlineHeap } from "../base/DeadlineHeap.ts"
@@ -9,12 +10,12 @@ import type { Tracked } from "./PartitionTable.ts"
 
 export interface Round {
   readonly attempt: number
-  /** Those that have left it are still listed; `Election.round` says who is in. */
+  /** All partitions that ever joined the round. `Election.round` tells which are still in it. */
   readonly members: Array<Tracked>
-  /** Members still in it. At 0 the round is over. */
+  /** The number of remaining members. The round is over at 0. */
   open: number
   readonly endsMs: number
-  /** Its grace has begun, and is over. */
+  /** When the grace period ends, or undefined if it has not started. */
   graceMs: number | undefined
   settled: boolean
   handle: DeadlineHandle<Round> | undefined
@@ -23,14 +24,14 @@ export interface Round {
 export class RoundClock {
   readonly #options: ControllerOptions
   readonly #heap = new DeadlineHeap<Round>()
-  /** Elections in their first attempt. */
+  /** The number of elections in their first attempt. */
   fresh = 0
 
   constructor(options: ControllerOptions) {
     this.#options = options
   }
 
-  /** `jitter`: 0 … 1, so that two rounds that hinder each other come apart. */
+  /** Starts a round. `jitter`, from 0 to 1, keeps two competing rounds from timing out in lockstep. */
   begin(nowMs: number, attempt: number, jitter: number): Round {
     const { electionTimeoutMs, electionTimeoutMsMax } = this.#options
     const timeoutMs = Math.min(electionTimeoutMs * 2 ** Math.min(attempt, 16), electionTimeoutMsMax)
@@ -55,20 +56,23 @@ export class RoundClock {
   }
 
   leave(round: Round): void {
-    assert(round.open > 0, "nobody is left to leave this round")
+    assert(round.open > 0, "cannot leave an empty round")
     round.open--
     if (round.attempt === 0) this.fresh--
     if (round.open === 0 && round.handle !== undefined) this.#heap.remove(round.handle)
   }
 
-  /** A majority is there for the first time: the others are waited for a little. */
+  /** Starts the short wait for the remaining replicas when an election first has a majority. */
   startGrace(nowMs: number, round: Round): void {
     if (round.graceMs !== undefined || round.handle === undefined) return
     round.graceMs = Math.min(nowMs + this.#options.electionGraceMs, round.endsMs)
     this.#heap.move(round.handle, round.graceMs)
   }
 
-  /** A round whose deadline has come: its grace is over, or (`ended`) its time. */
+  /**
+   * Returns a round whose deadline has passed. `ended` is true if the round timed out, and false if only its grace
+   * period is over.
+   */
   expired(nowMs: number): { readonly round: Round; readonly ended: boolean } | undefined {
     const round = this.#heap.popExpired(nowMs)
     if (round === undefined) return undefined

@@ -1,8 +1,9 @@
 /**
- * Topics with fewer replicas than they are to have: gives them the others when there are nodes for them.
+ * Replication factor increase: adds replicas to topics that have fewer than desired, once suitable nodes are available.
  *
- * A topic is short because nodes were missing when it was made, or because one has left and nobody could take over what it had
- * (`metadata/WantedReplicas`). The way there is a reassignment like any other. All of it follows from the image.
+ * A topic can have too few replicas because nodes were missing when it was created, or because a node left and no other
+ * node could take over (`metadata/WantedReplicas`). Replicas are added through an ordinary reassignment. All decisions
+ * derive from the image.
  */
 import type { TopicImage } from "../metadata/MetadataImage.ts"
 import { placeReplacement } from "../metadata/Placement.ts"
@@ -14,7 +15,7 @@ import type { Work } from "./Work.ts"
 export class Widening {
   readonly #work: Work
   readonly #isLeaving: (node: number) => boolean
-  /** Replicas wanted, of topics that some number is wanted for. */
+  /** The desired replication factor by topic id, for topics that have one. */
   readonly #wanted = new Map<string, number>()
 
   constructor(work: Work, isLeaving: (node: number) => boolean) {
@@ -26,7 +27,7 @@ export class Widening {
     this.#wanted.clear()
   }
 
-  /** The topic is new, or its configs have changed. */
+  /** Handles a new topic or a change to a topic's configs. */
   follow(topic: TopicImage): void {
     const wanted = this.#work.options.wantedReplicas(topic)
     if (wanted > 1) this.#wanted.set(topic.topicId, wanted)
@@ -37,7 +38,7 @@ export class Widening {
     this.#wanted.delete(topicId)
   }
 
-  /** A node has come, or is back. */
+  /** Handles a node that has joined or recovered. */
   brokersChanged(): void {
     const { partitions, dirty } = this.#work
     for (const [topicId, wanted] of this.#wanted) {
@@ -45,7 +46,10 @@ export class Widening {
     }
   }
 
-  /** Before the reassignments look at the partition: they take up what is wanted here. */
+  /**
+   * Requests a reassignment if the partition has too few replicas. Call this before `Reassignment` reviews the
+   * partition.
+   */
   review(tracked: Tracked): void {
     const wanted = this.#wanted.get(tracked.topicId) ?? 0
     const { image } = tracked

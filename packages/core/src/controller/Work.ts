@@ -1,9 +1,9 @@
 /**
- * What the parts of an active controller share: the committed image, the time of the input being handled, the partitions to
- * look at again, and the outputs being gathered.
+ * The state that the parts of an active controller share: the committed image, the current time, the partitions to
+ * review, and the pending outputs.
  *
- * Parts put changes of partitions in here one by one; they leave as few commands for many partitions. Each kind has commands
- * of its own, since what follows from a refusal differs.
+ * The parts add partition changes one by one, and this module batches them into a few commands. Each kind of change
+ * gets its own commands, because each kind handles a rejection differently.
  */
 import { assert } from "../base/Assert.ts"
 import type { Prng } from "../base/Prng.ts"
@@ -15,7 +15,7 @@ import type { ControllerOptions } from "./ControllerOptions.ts"
 import type { ControllerReady, HandOverRequest, PromiseRequest } from "./Messages.ts"
 import { PartitionTable, type Tracked } from "./PartitionTable.ts"
 
-/** Whom the end of a command concerns. */
+/** Identifies the part of the controller that handles a command's result. */
 export type Purpose =
   | { readonly _tag: "Node"; readonly nodeId: number }
   | { readonly _tag: "Nobody" }
@@ -34,9 +34,12 @@ export class Work {
   readonly options: ControllerOptions
   readonly random: Prng
   readonly partitions = new PartitionTable()
-  /** Partitions whose next step is to be decided. */
+  /** Partitions whose next step needs to be decided. */
   readonly dirty = new Set<Tracked>()
-  /** The same, of those whose clients wait for an election: they go before the thousands that a fence merely touches. */
+  /**
+   * Dirty partitions whose clients are waiting for an election. They go before the thousands that a fence affects only
+   * indirectly.
+   */
   readonly urgent = new Set<Tracked>()
   image: MetadataImage = emptyImage("")
   nowMs = 0
@@ -60,12 +63,15 @@ export class Work {
     this.#propose(command, { _tag: "Node", nodeId })
   }
 
-  /** Whoever wants it looks whether the image says it, and proposes it again. */
+  /** Proposes a command without tracking its result. The caller must check the image and propose it again if needed. */
   note(command: Command): void {
     this.#propose(command, { _tag: "Nobody" })
   }
 
-  /** `change`: the fields that move; the rest of the op, its expectations included, is as the image is now. */
+  /**
+   * Queues a partition change. `change` holds the changed fields; the rest of the operation, including its
+   * preconditions, comes from the current image.
+   */
   propose(kind: Kind, tracked: Tracked, change: Partial<PartitionOp>): void {
     const { leaderEpoch, configVersion } = tracked.image
     const unchanged = { election: null, isr: null, replicas: null, adding: null, removing: null }
@@ -93,15 +99,18 @@ export class Work {
     this.#handOvers.push(request)
   }
 
-  /** Each ticket ends once; those of an earlier activation concern nobody. */
+  /**
+   * Releases a ticket and returns its purpose, or undefined if it was already released or is from an earlier
+   * activation.
+   */
   ended(ticket: number): Purpose | undefined {
-    assert(ticket <= this.#lastTicket, `ticket ${ticket} was never given`)
+    assert(ticket <= this.#lastTicket, `ticket ${ticket} was never issued`)
     const purpose = this.#purposes.get(ticket)
     this.#purposes.delete(ticket)
     return purpose
   }
 
-  /** Everything gathered since the last call, handed out once. */
+  /** Removes and returns all outputs queued since the last call. */
   take(): ControllerReady | undefined {
     for (const kind of KINDS) this.#flush(kind)
     if (this.#commands.length + this.#promises.size + this.#handOvers.length === 0) return undefined
@@ -118,7 +127,7 @@ export class Work {
     return taken
   }
 
-  /** Tickets go on counting, so that an answer to a forgotten one is known as such. */
+  /** Resets everything except the ticket counter, so that results for old tickets are recognized as stale. */
   clear(): void {
     this.partitions.clear()
     this.dirty.clear()
@@ -132,7 +141,7 @@ export class Work {
   }
 
   #flush(kind: Kind): void {
-    // A topic may have gone between the decision and now; its ops would only be refused.
+    // A topic may have been deleted since the decision. Its operations would only be rejected.
     const changes = this.#changes[kind].filter(({ tracked }) => !tracked.deleted)
     this.#changes[kind] = []
     for (let i = 0; i < changes.length; i += this.options.opsMax) {

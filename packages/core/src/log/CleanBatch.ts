@@ -1,18 +1,20 @@
 /**
- * What compaction leaves of one record batch.
+ * Compaction of a single record batch.
  *
- * A record stays when no newer one of its key is known and it is no tombstone that has had its time. Records without a key,
- * which a topic may have from before it was compacted, go, and so do those of aborted transactions. The last batch of a producer
- * stays even when none of its records does, so that a retry is still recognised.
+ * A record is kept unless its key has a newer record or it is an expired tombstone. Records of aborted transactions are
+ * removed. So are records without a key, which a topic may hold from before it was compacted. The last batch of a
+ * producer is kept even if it ends up empty, so that a retry is still recognized.
  *
- * **Tombstones.** The pass that first sees one below the cleaned end writes the time from which it may go into the batch:
- * `baseTimestamp` with the delete-horizon flag, as in Kafka (KIP-534), so the clock starts when it was cleaned and not when
- * it was written, and survives restarts and copies of the log. It goes when every replica holds it, too.
+ * **Tombstones.** The first pass that sees a tombstone below the cleaned end writes its expiry time into the batch, as
+ * `baseTimestamp` with the delete-horizon flag, like Kafka (KIP-534). The retention period therefore starts when the
+ * tombstone is cleaned, not when it was written, and survives restarts and copies of the log. An expired tombstone is
+ * removed only once every replica has it.
  *
- * **Transactions** below the end of a pass have all ended. Their markers go last: `CleanTransactions`.
+ * **Transactions.** All transactions below the end of a pass have ended. Their markers are removed last; see
+ * `CleanTransactions`.
  *
- * Pure: time is an argument, codecs are asked for (`CleanSteps`), so that a batch of any size is cleaned in short steps. Bytes
- * come from a disk; a batch that does not parse is an answer, not an error.
+ * The code is pure: time is an argument, and compression is delegated to the caller (`CleanSteps`), so a batch of any
+ * size is cleaned in short steps. The bytes come from disk, so a malformed batch is a normal result, not an exception.
  */
 import { assert } from "../base/Assert.ts"
 import { writeInt16, writeInt32, writeInt64 } from "../base/Bytes.ts"
@@ -28,13 +30,16 @@ import type { OffsetMap } from "./OffsetMap.ts"
 export interface CleanRules {
   readonly nowMillis: number
   readonly deleteRetentionMs: number
-  /** Tombstones from here on stay: a replica that has not heard of them would keep what they deleted. */
+  /**
+   * The offset up to which every replica has the log. Later tombstones are kept, or a replica that missed them would
+   * keep the deleted records.
+   */
   readonly heldByAll: number
-  /** Newest offsets of the keys of the dirty part. */
+  /** The latest offset of each key in the dirty section. */
   readonly keys: OffsetMap
-  /** Batches from here on are not cleaned by this pass. */
+  /** The offset at which this pass stops cleaning. */
   readonly endOffset: number
-  /** Whether the batch at `baseOffset` is the last of its producer. */
+  /** Returns whether the batch at `baseOffset` is its producer's last batch. */
   readonly isLastOfProducer: (producerId: number, baseOffset: number) => boolean
   readonly transactions: CleanTransactions
   readonly compressionLevel: CompressionLevel
@@ -42,13 +47,13 @@ export interface CleanRules {
 }
 
 export type CleanedBatch =
-  /** As it was. */
+  /** The batch is unchanged. */
   | { readonly _tag: "Kept"; readonly deleteHorizonMillis: number }
   | { readonly _tag: "Rewritten"; readonly bytes: Uint8Array; readonly deleteHorizonMillis: number }
   | { readonly _tag: "Gone" }
   | { readonly _tag: "Broken"; readonly problem: string }
 
-/** No tombstone waits for its time. */
+/** The delete horizon when no tombstone is waiting to expire. */
 export const NO_HORIZON = Number.POSITIVE_INFINITY
 
 const GONE: CleanedBatch = { _tag: "Gone" }
@@ -59,8 +64,8 @@ const isAborted = (bytes: Uint8Array, pos: number, transactions: CleanTransactio
   transactions.isAborted(RecordBatch.producerId(bytes, pos), RecordBatch.baseOffset(bytes, pos))
 
 /**
- * Notes the keys of the batch at `pos`. `full`: there was no room for all of them, and the pass ends before this batch.
- * Otherwise a sentence when the batch does not parse.
+ * Adds the keys of the batch at `pos` to the map. Returns `full` if they did not all fit, in which case the pass ends
+ * before this batch. Returns a problem if the batch is malformed.
  */
 export function* gatherKeys(
   bytes: Uint8Array,
@@ -91,7 +96,7 @@ function* unfolded(bytes: Uint8Array, pos: number, bytesMax: number): Steps<Reco
 
 const asItIs = (_: RecordBatch.Codec, bytes: Uint8Array) => bytes
 
-/** The batch at `bytes[pos]`, which must lie whole in `bytes`. */
+/** Compacts the batch at `bytes[pos]`. `bytes` must contain the whole batch. */
 export function* cleanBatch(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<CleanedBatch> {
   if (RecordBatch.baseOffset(bytes, pos) >= rules.endOffset) return KEPT
   if (RecordBatch.isControl(bytes, pos)) return yield* cleanMarker(bytes, pos, rules)
@@ -106,7 +111,10 @@ export function* cleanBatch(bytes: Uint8Array, pos: number, rules: CleanRules): 
   return cleaned
 }
 
-/** A marker waits for its time like a tombstone, from when nothing of its transaction is left. */
+/**
+ * Compacts a transaction marker. It expires like a tombstone, counting from when the last record of its transaction was
+ * removed.
+ */
 function* cleanMarker(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<CleanedBatch> {
   const marker = readMarker(bytes, pos)
   if (marker === undefined) return KEPT
@@ -157,7 +165,7 @@ const stays = (record: RecordReader, rules: CleanRules, horizon: number): boolea
   return record.valueLength >= 0 || rules.nowMillis < horizon || record.offset >= rules.heldByAll
 }
 
-/** Without records a batch is of use only for the sequence of its producer. */
+/** Handles a batch with no records left. It is kept only if it holds its producer's last sequence number. */
 const emptied = (bytes: Uint8Array, pos: number, rules: CleanRules): CleanedBatch => {
   const producerId = RecordBatch.producerId(bytes, pos)
   const isLast = producerId >= 0 && rules.isLastOfProducer(producerId, RecordBatch.baseOffset(bytes, pos))
@@ -165,7 +173,7 @@ const emptied = (bytes: Uint8Array, pos: number, rules: CleanRules): CleanedBatc
   if (RecordBatch.recordsCount(bytes, pos) === 0) return KEPT
   const empty = bytes.slice(pos, pos + RecordBatch.HEADER_BYTES)
   writeHeader(empty, 0, RecordBatch.NO_TIMESTAMP, RecordBatch.NO_TIMESTAMP)
-  // Also without its codec: nothing is no compressed form of nothing.
+  // Clear the codec too, because zero bytes are not a valid compressed payload.
   const attributes = RecordBatch.attributes(bytes, pos) & RecordBatch.LOG_APPEND_TIME_FLAG
   writeInt16(empty, RecordBatch.ATTRIBUTES_AT, attributes)
   RecordBatch.updateCrc(empty, 0)
@@ -173,12 +181,13 @@ const emptied = (bytes: Uint8Array, pos: number, rules: CleanRules): CleanedBatc
 }
 
 /**
- * A batch without records and without a producer for the offsets [baseOffset, endOffset) of batches that are gone, so that
- * the batches of a log follow each other without gaps, cleaned or not: it is what makes a flipped bit in a base offset, which
- * no CRC covers, visible. 61 bytes; clients know batches without records from Kafka's own compaction.
+ * Creates an empty batch, without a producer, that covers the offsets [baseOffset, endOffset) of removed batches.
+ * Fillers keep the batches of a compacted log contiguous, which makes a flipped bit in a base offset detectable
+ * although no CRC covers that field. A filler takes 61 bytes. Clients already handle empty batches, because Kafka's
+ * compaction produces them too.
  */
 export const fillerBatch = (baseOffset: number, endOffset: number, leaderEpoch: number): Uint8Array => {
-  assert(endOffset > baseOffset && endOffset - baseOffset <= 0x7fff_ffff, "a filler stands for one offset at least")
+  assert(endOffset > baseOffset && endOffset - baseOffset <= 0x7fff_ffff, "a filler batch must cover from 1 to 2^31-1 offsets")
   const batch = new Uint8Array(RecordBatch.HEADER_BYTES)
   RecordBatch.setBaseOffset(batch, 0, baseOffset)
   RecordBatch.setPartitionLeaderEpoch(batch, 0, leaderEpoch)

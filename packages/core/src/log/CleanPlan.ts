@@ -1,14 +1,14 @@
 /**
- * What compaction does with the files of one partition: which part is dirty, whether it is worth a pass, and which files are
- * rewritten together. Numbers only; the records are `CleanBatch`'s.
+ * Compaction planning for one partition: which section is dirty, whether a pass is due, and which segment files are
+ * rewritten together. It uses file statistics only; `CleanBatch` handles the records.
  *
- * Kafka's rules: below `cleanedOffset` every key stands once (a value that a later pass supersedes aside); what follows up to
- * `endOffset` is dirty, without the files whose newest record is younger than `min.compaction.lag.ms`. A pass is due when the
- * dirty share of the bytes is above `min.cleanable.dirty.ratio`, or the first dirty file's first record is older than
- * `max.compaction.lag.ms`. Beyond Kafka's: also when a tombstone has outlived `delete.retention.ms`, so that it goes from a
- * topic that nobody writes to any more.
+ * The rules are Kafka's. Below `cleanedOffset`, each key appears once, though a later pass may still supersede its
+ * value. The section from there to `endOffset` is dirty, except for files whose newest record is younger than
+ * `min.compaction.lag.ms`. A pass is due when the dirty share of the bytes exceeds `min.cleanable.dirty.ratio`, or when
+ * the first record of the first dirty file is older than `max.compaction.lag.ms`. Unlike in Kafka, a pass is also due
+ * when a tombstone has outlived `delete.retention.ms`, so that tombstones are removed from idle topics too.
  *
- * Deliberately absent: the active segment. The caller's `endOffset` leaves it out.
+ * The active segment is never compacted: the caller's `endOffset` excludes it.
  */
 import { assert } from "../base/Assert.ts"
 
@@ -18,17 +18,20 @@ export interface CleanableFile {
   readonly bytes: number
   /** -1 when no record has a timestamp. */
   readonly maxTimestamp: number
-  /** Of the first batch; -1 when it has none. */
+  /** The timestamp of the first batch, or -1 if it has none. */
   readonly firstTimestamp: number
 }
 
 export interface CleanState {
   readonly logStartOffset: number
-  /** Everything below went through a pass. */
+  /** The offset below which the log has been compacted. */
   readonly cleanedOffset: number
-  /** The earliest time at which a tombstone below `cleanedOffset` may go; Infinity when there is none. */
+  /** The earliest time at which a tombstone below `cleanedOffset` expires, or Infinity if there is none. */
   readonly deleteHorizonMillis: number
-  /** Nothing at or beyond it may be touched: high watermark, last stable offset, what a crash would take from the WAL. */
+  /**
+   * The offset at which compaction must stop. It is limited by the high watermark, the last stable offset, and the
+   * offset from which crash recovery would replay the WAL.
+   */
   readonly endOffset: number
 }
 
@@ -42,17 +45,17 @@ export type CleanReason = "dirty" | "maxLag" | "deleteHorizon"
 
 export interface CleanPlan {
   readonly reason: CleanReason
-  /** The keys of [dirtyFrom, endOffset) are gathered. Both are bounds of files, or `cleanedOffset`. */
+  /** The pass collects the keys in [dirtyFrom, endOffset). Each bound is a file boundary or `cleanedOffset`. */
   readonly dirtyFrom: number
   readonly endOffset: number
-  /** Files that end at or before it, and begin before `endOffset`, may be written anew. */
+  /** A file may be rewritten if it ends at or before this offset and starts before `endOffset`. */
   readonly filesEndOffset: number
   readonly dirtyBytes: number
-  /** Dirty bytes by all bytes below `endOffset`. */
+  /** The dirty bytes as a fraction of all bytes below `endOffset`. */
   readonly dirtyRatio: number
 }
 
-/** undefined: nothing is due. */
+/** Plans the next compaction pass, or returns undefined if none is due. */
 export const planCleaning = (
   files: ReadonlyArray<CleanableFile>,
   state: CleanState,
@@ -66,7 +69,7 @@ export const planCleaning = (
   let filesEndOffset = first.baseOffset
   let cleanBytes = 0
   let dirtyBytes = 0
-  /** A pass has ended in the first dirty file. */
+  /** Whether an earlier pass ended inside the first dirty file. */
   let isPartlyClean = false
   let oldest = -1
   for (const file of files) {
@@ -85,7 +88,7 @@ export const planCleaning = (
   const dirtyRatio = dirtyBytes === 0 ? 0 : dirtyBytes / (cleanBytes + dirtyBytes)
   const reason = reasonFor(dirtyRatio, oldest, cleanBytes > 0 || isPartlyClean, state, limits, nowMillis)
   if (reason === undefined) return undefined
-  // For the sake of tombstones alone the dirty part stays dirty.
+  // A pass that only removes tombstones leaves the dirty section alone.
   const isForTombstones = reason === "deleteHorizon"
   return {
     reason,
@@ -121,7 +124,10 @@ export interface GroupLimits {
 const RELATIVE_OFFSET_MAX = 2_147_483_647
 const INDEX_ENTRY_BYTES = 8
 
-/** Neighbouring files that become one: together within all limits of a file, or a single one of any size. */
+/**
+ * Groups adjacent files that will be merged into one. A group either fits all segment limits or is a single file of any
+ * size.
+ */
 export const groupFiles = <File extends CleanableFile>(
   files: ReadonlyArray<File>,
   limits: GroupLimits
@@ -137,7 +143,7 @@ export const groupFiles = <File extends CleanableFile>(
       bytes + file.bytes <= limits.segmentBytes &&
       file.endOffset - base <= RELATIVE_OFFSET_MAX &&
       indexBytes <= limits.segmentIndexBytes &&
-      // Lost data: the gap stays between two files.
+      // Never merge across a gap left by lost data.
       group.at(-1)?.endOffset === file.baseOffset
     if (fits) {
       group.push(file)
@@ -147,6 +153,6 @@ export const groupFiles = <File extends CleanableFile>(
       bytes = file.bytes
     }
   }
-  assert(groups.flat().length === files.length, "every file is in one group")
+  assert(groups.flat().length === files.length, "every file must be in exactly one group")
   return groups
 }

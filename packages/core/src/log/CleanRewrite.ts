@@ -1,6 +1,7 @@
 /**
- * Writes a batch anew with those of its records that stay: their offsets, times and bytes are as they were, and so are the batch's base
- * and last offset, leader epoch, codec, and producer id, epoch and sequence. Largest timestamp, count and CRC are those of what is left.
+ * Rewrites a batch with only the records that compaction retains. The records keep their offsets, timestamps and bytes.
+ * The batch keeps its base and last offset, leader epoch, codec, and producer id, epoch and sequence. The maximum
+ * timestamp, record count and CRC are recomputed.
  */
 import { writeInt16, writeInt32, writeInt64 } from "../base/Bytes.ts"
 import { readVarint, readVarlong, type VarintCursor, varlongSize, writeVarint, writeVarlong } from "../base/Varint.ts"
@@ -8,10 +9,10 @@ import * as RecordBatch from "../record/RecordBatch.ts"
 import type { RecordReader } from "../record/Records.ts"
 import { copyBytes, RECORDS_A_STEP, type Steps, updateCrc } from "./CleanSteps.ts"
 
-/** As the topic says; undefined: the codec's own. */
+/** Returns the topic's compression level for a codec, or undefined for the codec's default. */
 export type CompressionLevel = (codec: RecordBatch.Codec) => number | undefined
 
-/** The records of a batch that stay, as stretches of its bytes. */
+/** The retained records of a batch, as ranges of its bytes. */
 export class Left {
   readonly reader: RecordReader
   /** start, end, start, end, … */
@@ -20,9 +21,9 @@ export class Left {
   bytes = 0
   tombstones = 0
   maxTimestamp: number = RecordBatch.NO_TIMESTAMP
-  /** Nothing goes. */
+  /** Whether every record is retained. */
   whole = true
-  /** Records lie one after the other: where the current one begins. */
+  /** The start of the current record. Records are contiguous. */
   #at: number
 
   constructor(reader: RecordReader) {
@@ -30,7 +31,7 @@ export class Left {
     this.#at = reader.recordsStart
   }
 
-  /** Takes or leaves the current record. */
+  /** Retains or drops the current record. */
   add(stays: boolean): void {
     const { reader, stretches } = this
     const start = this.#at
@@ -48,7 +49,7 @@ export class Left {
   }
 }
 
-/** Length, count and times of a batch whose records have changed. */
+/** Writes the length, record count and timestamps of a batch whose records have changed. */
 export const writeHeader = (batch: Uint8Array, count: number, baseTimestamp: number, maxTimestamp: number): void => {
   writeInt32(batch, RecordBatch.BATCH_LENGTH_AT, batch.length - RecordBatch.LOG_OVERHEAD)
   writeInt64(batch, RecordBatch.BASE_TIMESTAMP_AT, baseTimestamp)
@@ -56,7 +57,7 @@ export const writeHeader = (batch: Uint8Array, count: number, baseTimestamp: num
   writeInt32(batch, RecordBatch.RECORDS_COUNT_AT, count)
 }
 
-/** `horizon` is written into the batch where it is given. */
+/** Returns the rewritten batch. If `horizon` is given, it is stored as the batch's delete horizon. */
 export function* rewritten(
   bytes: Uint8Array,
   pos: number,
@@ -70,7 +71,8 @@ export function* rewritten(
   let plain: Uint8Array
   if (horizon !== undefined)
     plain = yield* rebased(left, baseTimestamp - horizon, isPlain ? RecordBatch.HEADER_BYTES : 0)
-  // What was unfolded belongs to nobody else, and fresh memory of many MiB costs a turn of milliseconds.
+  // Work in place: the decompressed buffer is not shared, and allocating many MiB would block the event loop for
+  // milliseconds.
   else plain = yield* isPlain ? copied(left) : movedTogether(left)
   const batch = isPlain ? plain : yield* packed(codec, plain, levelOf)
   batch.set(bytes.subarray(pos, pos + RecordBatch.HEADER_BYTES))
@@ -89,14 +91,17 @@ function* packed(codec: RecordBatch.Codec, bytes: Uint8Array, levelOf: Compressi
   return batch
 }
 
-/** The records that stay, one after the other behind room for a header, in memory of their own. */
+/** Copies the retained records into a new buffer, leaving space for a header at the start. */
 function* copied(left: Left): Steps<Uint8Array> {
   const plain = new Uint8Array(RecordBatch.HEADER_BYTES + left.bytes)
   yield* join(left, plain, RecordBatch.HEADER_BYTES)
   return plain
 }
 
-/** The same where they are, without the room: they only ever move towards the front. */
+/**
+ * Packs the retained records together in place, with no space for a header. This is safe because they only move toward
+ * the front.
+ */
 function* movedTogether(left: Left): Steps<Uint8Array> {
   yield* join(left, left.reader.bytes, 0)
   return left.reader.bytes.subarray(0, left.bytes)
@@ -116,7 +121,7 @@ function* join({ reader, stretches }: Left, into: Uint8Array, start: number): St
 const LENGTH_BYTES_MAX = 5
 const VARLONG_BYTES_MAX = 10
 
-/** The same with `shift` added to each timestamp's distance from the batch's base. */
+/** Copies the retained records into a new buffer, adding `shift` to each timestamp delta. */
 function* rebased(left: Left, shift: number, start: number): Steps<Uint8Array> {
   const { reader, stretches } = left
   const into = new Uint8Array(start + left.bytes + left.count * (LENGTH_BYTES_MAX + VARLONG_BYTES_MAX))

@@ -1,9 +1,9 @@
 /**
- * Work on one record batch in steps, so that the largest one stops nobody: a generator that pauses often, and asks for what
- * a codec does instead of doing it.
+ * Incremental processing of a record batch, so that even the largest batch does not block the event loop. The work is a
+ * generator that pauses often, and yields compression requests instead of running codecs itself.
  *
- * Whoever runs it decides when to go on and where codecs work; `runWhole` does all of it at once. Between two steps the bytes
- * that the work is about must stay as they are.
+ * The caller decides when to resume and where codecs run; `runWhole` runs everything at once. The input bytes must not
+ * change between steps.
  */
 import { readInt32, writeInt32 } from "../base/Bytes.ts"
 import { crc32c } from "../base/Crc32c.ts"
@@ -26,7 +26,7 @@ export type CodecAsk =
 
 export type CodecAnswer = Uint8Array | CompressionFault
 
-/** Yields undefined for a pause. What an ask gets is its answer. */
+/** A generator that yields undefined to pause, or a codec request. After a codec request, resume it with the result. */
 export type Steps<A> = Generator<CodecAsk | undefined, A, CodecAnswer | undefined>
 
 export interface Codecs {
@@ -34,14 +34,14 @@ export interface Codecs {
   readonly compress: Compressor
 }
 
-/** What is done between two pauses: some tens of microseconds. */
+/** The amount of work between two pauses, which takes some tens of microseconds. */
 export const RECORDS_A_STEP = 128
 const BYTES_A_STEP = 128 * 1024
 
 export const answerTo = (ask: CodecAsk, { decompress, compress }: Codecs): CodecAnswer =>
   ask.kind === "decompress" ? decompress(ask.codec, ask.bytes, ask.bytesMax) : compress(ask.codec, ask.bytes, ask.level)
 
-/** Everything in one turn: for little data. */
+/** Runs all steps synchronously. Use it only for small inputs. */
 export const runWhole = <A>(steps: Steps<A>, codecs: Codecs): A => {
   let next = steps.next()
   while (next.done !== true) next = steps.next(next.value && answerTo(next.value, codecs))
@@ -58,14 +58,14 @@ export function* copyBytes(from: Uint8Array, start: number, end: number, into: U
   into.set(from.subarray(pos, end), at + pos - start)
 }
 
-/** As `RecordBatch.verifyCrc`. */
+/** The incremental version of `RecordBatch.verifyCrc`. */
 export function* verifyCrc(bytes: Uint8Array, pos: number): Steps<boolean> {
   const end = pos + RecordBatch.sizeInBytes(bytes, pos)
   if (end - pos <= BYTES_A_STEP || end > bytes.length) return RecordBatch.verifyCrc(bytes, pos)
   return (yield* crcOf(bytes, pos + RecordBatch.CRC_START, end)) === readInt32(bytes, pos + RecordBatch.CRC_AT) >>> 0
 }
 
-/** As `RecordBatch.updateCrc`. */
+/** The incremental version of `RecordBatch.updateCrc`. */
 export function* updateCrc(bytes: Uint8Array, pos: number): Steps<void> {
   const end = pos + RecordBatch.sizeInBytes(bytes, pos)
   writeInt32(bytes, pos + RecordBatch.CRC_AT, yield* crcOf(bytes, pos + RecordBatch.CRC_START, end))

@@ -1,11 +1,12 @@
 /**
- * What a pass of compaction needs to know of transactions.
+ * Transaction tracking for a compaction pass.
  *
- * Records of an aborted transaction go at once, and with them its entry in the table that readers are told from. Its marker must outlive
- * that entry: a reader who is told that a producer's records are aborted drops them until the marker comes. The marker of a committed one
- * must outlive its records, or whoever reads the log from its beginning (a new replica, a start without a snapshot) would wait for
- * the end of that transaction for ever. So a marker gets the time from which it may go when nothing of its transaction is left, and goes
- * when a checkpoint has noted that, too.
+ * The records of an aborted transaction are removed at once, together with its entry in the table of aborted
+ * transactions that consumers receive. The abort marker must outlive that entry, because a consumer that was told of
+ * the abort drops the producer's records until it sees the marker. A commit marker must outlive its records. Otherwise
+ * a reader that starts from the beginning of the log (a new replica, or a broker starting without a snapshot) would
+ * wait forever for the transaction to end. So a marker gets its expiry time only when no record of its transaction is
+ * left, and is removed only after a checkpoint has recorded that.
  */
 import type { TransactionMarker } from "../record/ControlRecord.ts"
 import type { ProducerState } from "./ProducerState.ts"
@@ -14,10 +15,13 @@ export class CleanTransactions {
   readonly #producers: ProducerState
   readonly #notedTo: number
   readonly #fromStart: boolean
-  /** Producers of whose transaction, open at this place of the log, something is left. */
+  /** Producers with retained records in a transaction that is open at the current position of the scan. */
   readonly #left = new Set<number>()
 
-  /** `notedTo`: below it a checkpoint says that the log is clean. `fromStart`: the pass sees all of the log below its end. */
+  /**
+   * `notedTo`: the offset below which a checkpoint records the log as clean. `fromStart`: whether the pass starts at
+   * the log start.
+   */
   constructor(producers: ProducerState, notedTo: number, fromStart: boolean) {
     this.#producers = producers
     this.#notedTo = notedTo
@@ -28,17 +32,17 @@ export class CleanTransactions {
     return this.#producers.transactions.isAborted(producerId, baseOffset)
   }
 
-  /** A batch of the producer's transaction is left. */
+  /** Records that a batch of the producer's transaction was retained. */
   stays(producerId: number): void {
     this.#left.add(producerId)
   }
 
-  /** The walk has come to the transaction's marker. Whether that is all that is left of it. */
+  /** Handles the transaction's marker. Returns whether the marker is all that remains of the transaction. */
   ended(producerId: number): boolean {
     return !this.#left.delete(producerId) && this.#fromStart
   }
 
-  /** Whether a marker that has had its time is of no more use. It may be all that tells its producer's epoch. */
+  /** Returns whether an expired marker can be removed. It is kept if it is the only record of its producer's epoch. */
   mayGo({ producerId, producerEpoch }: TransactionMarker, offset: number): boolean {
     return offset < this.#notedTo && !this.#producers.isOnlyMarked(producerId, producerEpoch)
   }

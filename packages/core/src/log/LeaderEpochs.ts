@@ -1,11 +1,12 @@
 /**
- * The leader epochs of one partition: at which offset each began. The list of markers, in log order.
+ * The leader epoch cache of one partition: the start offset of each epoch, in log order.
  *
- * A marker is a zero-width entry of the log, so two epochs may begin at the same offset; the earlier one is then empty.
- * Epochs rise strictly, start offsets never fall. Kafka's file of it (`leader-epoch-checkpoint`) drops empty epochs, and so
- * does `encodeText`, except for the last one, which must survive.
+ * Each entry is an epoch start record, which takes up no offset. Two epochs may therefore start at the same offset, in
+ * which case the earlier epoch is empty. Epochs strictly increase, and start offsets never decrease. Like Kafka's
+ * `leader-epoch-checkpoint` file, `encodeText` omits empty epochs, but it always keeps the last epoch.
  *
- * Bounded by `EPOCHS_MAX`: the oldest give way, and offsets below the first that is left belong to it.
+ * The cache holds at most `EPOCHS_MAX` epochs. The oldest are evicted, and their offsets are attributed to the oldest
+ * remaining epoch.
  */
 import { assert } from "../base/Assert.ts"
 
@@ -18,45 +19,51 @@ export interface EpochEnd {
 
 export const UNKNOWN_EPOCH: EpochEnd = { leaderEpoch: -1, endOffset: -1 }
 
-/** Shared by all logs without one, which is nearly all of them. */
+/** Shared by all logs without an unclean epoch, which is nearly all of them. */
 const NONE: ReadonlyArray<number> = []
 
 export class LeaderEpochs {
   #epochs: Array<number> = []
   #starts: Array<number> = []
-  /** Epochs that began with an unclean election, rising; the first known one stands for those before it. */
+  /**
+   * The epochs that started with an unclean election, in ascending order. The oldest known epoch inherits the flag from
+   * evicted epochs.
+   */
   #unclean: ReadonlyArray<number> = NONE
 
   get size(): number {
     return this.#epochs.length
   }
-  /** The newest epoch, -1 when there is none. */
+  /** The latest epoch, or -1 if there is none. */
   get latestEpoch(): number {
     return this.#epochs.length === 0 ? -1 : this.#epochs[this.#epochs.length - 1]!
   }
-  /** The newest epoch that began with an unclean election, -1 for none. */
+  /** The latest epoch that started with an unclean election, or -1 if there is none. */
   get uncleanEpoch(): number {
     return this.#unclean.at(-1) ?? -1
   }
-  /** Where the newest epoch began. */
+  /** The start offset of the latest epoch. */
   get latestStart(): number {
     return this.#starts.length === 0 ? -1 : this.#starts[this.#starts.length - 1]!
   }
 
-  /** The oldest epoch that is known, -1 when there is none. */
+  /** The oldest known epoch, or -1 if there is none. */
   get firstEpoch(): number {
     return this.#epochs[0] ?? -1
   }
-  /** Where the oldest known epoch begins: the log start, or below it. */
+  /** The start offset of the oldest known epoch, which is at or below the log start offset. */
   get firstStart(): number {
     return this.#starts[0] ?? -1
   }
 
-  /** Notes that `epoch` begins at `startOffset`. False when it (or a newer one) is known: a batch of the same epoch. */
+  /**
+   * Records that `epoch` starts at `startOffset`. Returns false if this epoch or a later one is already known, as for a
+   * second batch of the same epoch.
+   */
   assign(epoch: number, startOffset: number, unclean = false): boolean {
     const latest = this.latestEpoch
     if (epoch <= latest) return false
-    assert(startOffset >= this.latestStart, "a leader epoch must not begin before the epoch that it follows")
+    assert(startOffset >= this.latestStart, "a leader epoch must not start before the previous epoch")
     this.#epochs.push(epoch)
     this.#starts.push(startOffset)
     if (unclean) this.#unclean = [...this.#unclean, epoch]
@@ -68,67 +75,79 @@ export class LeaderEpochs {
     return true
   }
 
-  /** The epoch that the record at `offset` was written in; -1 when no epoch is known. */
+  /** Returns the epoch in which the record at `offset` was written, or -1 if it is unknown. */
   epochAt(offset: number): number {
     for (let i = this.#starts.length - 1; i >= 0; i--) if (this.#starts[i]! <= offset) return this.#epochs[i]!
     return -1
   }
 
-  /** Answer of OffsetForLeaderEpoch: the largest epoch ≤ the asked one, and where it ended. */
+  /** Returns the OffsetForLeaderEpoch result: the largest epoch ≤ the requested epoch, and its end offset. */
   endOffsetFor(epoch: number, logEndOffset: number): EpochEnd {
     if (epoch < 0 || epoch > this.latestEpoch) return UNKNOWN_EPOCH
     if (epoch === this.latestEpoch) return { leaderEpoch: epoch, endOffset: logEndOffset }
     const higher = this.#epochs.findIndex((candidate) => candidate > epoch)
-    // Asked for an epoch from before the first one known: it ended where the first one began.
+    // An epoch older than all known epochs ended where the first known epoch starts.
     if (higher === 0) return { leaderEpoch: epoch, endOffset: this.#starts[0]! }
     return { leaderEpoch: this.#epochs[higher - 1]!, endOffset: this.#starts[higher]! }
   }
 
-  /** Where `epoch` begins; -1 when the log does not hold its marker. */
+  /** Returns the start offset of `epoch`, or -1 if the log does not have its epoch start record. */
   startOf(epoch: number): number {
     const i = this.#countTo(epoch) - 1
     return i >= 0 && this.#epochs[i] === epoch ? this.#starts[i]! : -1
   }
 
-  /** The largest known epoch ≤ `epoch`; -1 when there is none. */
+  /** Returns the largest known epoch ≤ `epoch`, or -1 if there is none. */
   largestTo(epoch: number): number {
     return this.#epochs[this.#countTo(epoch) - 1] ?? -1
   }
 
-  /** The smallest known epoch > `epoch`; -1 when there is none. */
+  /** Returns the smallest known epoch > `epoch`, or -1 if there is none. */
   firstAfter(epoch: number): number {
     return epoch >= this.latestEpoch ? -1 : (this.#epochs[this.#countTo(epoch)] ?? -1)
   }
 
-  /** Where `epoch`, or the place in the order where it would stand, ends: the start of the next epoch or the log end. */
+  /**
+   * Returns the end offset of `epoch`: the start of the next known epoch, or the log end offset. `epoch` itself need
+   * not be known.
+   */
   endOf(epoch: number, logEndOffset: number): number {
     return this.#starts[this.#countTo(epoch)] ?? logEndOffset
   }
 
-  /** Whether the place (`epoch`, `offset`) is in the log: its marker is held, and the offset lies between the epoch's ends. */
+  /**
+   * Returns whether the log contains the position (`epoch`, `offset`): it has that epoch's start record, and the offset
+   * is within the epoch's bounds.
+   */
   contains(epoch: number, offset: number, logEndOffset: number): boolean {
-    // Nearly always asked for the newest one.
+    // Fast path: nearly all calls are for the latest epoch.
     if (epoch >= 0 && epoch === this.latestEpoch) return this.latestStart <= offset && offset <= logEndOffset
     const start = this.startOf(epoch)
     return start >= 0 && start <= offset && offset <= this.endOf(epoch, logEndOffset)
   }
 
-  /** The log was cut at the place (`epoch`, `offset`): the marker of `epoch` stays, even one that begins there; later ones go. */
+  /**
+   * Truncates to the position (`epoch`, `offset`). Keeps `epoch`, even if it starts at `offset`, and removes all later
+   * epochs.
+   */
   truncateToPoint(epoch: number, offset: number): void {
     const kept = this.#countTo(epoch)
-    assert(kept > 0 && this.#epochs[kept - 1] === epoch, "a log must be cut at a place that it holds")
-    assert(this.#starts[kept - 1]! <= offset, "a log must not be cut in an epoch before the epoch begins")
+    assert(kept > 0 && this.#epochs[kept - 1] === epoch, "a log must be truncated at a position that it contains")
+    assert(this.#starts[kept - 1]! <= offset, "a log must not be truncated before the start of the given epoch")
     this.#epochs.length = kept
     this.#starts.length = kept
   }
 
-  /** Whether this epoch began uncleanly; of the first known one, whether it or one before it did. */
+  /**
+   * Returns whether the epoch started with an unclean election. For the oldest known epoch, any earlier unclean epoch
+   * also counts.
+   */
   isUnclean(epoch: number): boolean {
     if (this.#unclean.length === 0) return false
     return epoch === this.firstEpoch ? this.#unclean[0]! <= epoch : this.#unclean.includes(epoch)
   }
 
-  /** Epochs after `epoch` are gone; `epoch` itself need not be known. */
+  /** Removes all epochs after `epoch`, which itself need not be known. */
   keepTo(epoch: number): void {
     const kept = this.#countTo(epoch)
     this.#epochs.length = kept
@@ -140,7 +159,7 @@ export class LeaderEpochs {
     if (this.#unclean.length > 0) this.#unclean = this.#unclean.filter((one) => one <= epoch)
   }
 
-  /** The log was cut at `endOffset`: a marker at the cut goes with it. */
+  /** Truncates to `endOffset`, removing any epoch that starts at or after it. */
   truncateTo(endOffset: number): void {
     while (this.#starts.length > 0 && this.#starts.at(-1)! >= endOffset) {
       this.#starts.pop()
@@ -149,7 +168,10 @@ export class LeaderEpochs {
     this.#forgetUncleanAfter(this.latestEpoch)
   }
 
-  /** The log now starts at `startOffset`: epochs that ended before it go, the one that holds it begins there. */
+  /**
+   * Advances the log start to `startOffset`. Removes the epochs that ended before it, and moves the start of the epoch
+   * that contains it.
+   */
   startAt(startOffset: number): void {
     let drop = 0
     while (drop + 1 < this.#starts.length && this.#starts[drop + 1]! <= startOffset) drop++
@@ -166,14 +188,17 @@ export class LeaderEpochs {
     this.#unclean = NONE
   }
 
-  /** How many of the known epochs are ≤ `epoch`. The newest are asked for most. */
+  /** Returns how many known epochs are ≤ `epoch`. Searches from the end, because most lookups are for recent epochs. */
   #countTo(epoch: number): number {
     let count = this.#epochs.length
     while (count > 0 && this.#epochs[count - 1]! > epoch) count--
     return count
   }
 
-  /** All markers in order, as [epoch, start, epoch, start, …]; an unclean epoch as its complement, which is negative. */
+  /**
+   * Returns all entries as [epoch, start, epoch, start, …]. An unclean epoch is stored as its bitwise complement, which
+   * is negative.
+   */
   toPairs(): Array<number> {
     return this.#epochs.flatMap((epoch, i) => [this.isUnclean(epoch) ? ~epoch : epoch, this.#starts[i]!])
   }
@@ -187,7 +212,7 @@ export class LeaderEpochs {
     return epochs
   }
 
-  /** Kafka's `leader-epoch-checkpoint`: version, count, then "epoch start" lines. */
+  /** Encodes Kafka's `leader-epoch-checkpoint` format: version, count, then one "epoch start" line per epoch. */
   encodeText(): string {
     const lines: Array<string> = []
     for (let i = 0; i < this.#epochs.length; i++) {
@@ -197,7 +222,7 @@ export class LeaderEpochs {
     return `0\n${lines.length}\n${lines.map((line) => `${line}\n`).join("")}`
   }
 
-  /** undefined when the text is not a complete checkpoint of version 0. */
+  /** Parses a checkpoint. Returns undefined if the text is not a complete checkpoint of version 0. */
   static decodeText(text: string): LeaderEpochs | undefined {
     const lines = text.split("\n")
     if (lines[0] !== "0" || Number(lines[1]) + 2 > lines.length - 1) return undefined

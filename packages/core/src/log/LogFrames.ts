@@ -1,23 +1,25 @@
 /**
- * Payloads of the WAL frames that change one partition's log other than by a batch.
+ * Payload formats of the WAL records that change a partition's log, other than record batches.
  *
  * ```
- *   Truncate       offset i64   everything at or beyond it is cut, in files too
- *                  [epoch i32]  of the place that stays: markers at the offset that are not its own go. Absent: all of them go
- *   LogStart       offset i64   everything below it is gone; beyond the log end: the log is reset to begin there
- *   HighWatermark  offset i64   everything below it is committed
- *   Promise        epoch i32    nothing of an epoch below it is accepted, appended or sent here any more
- *   Hosted         offset i64   the metadata offset at which this log began here, empty
- *                  [dropped u8 = 1]   at which it was dropped: what earlier frames say of it is over, but for the promise
- *   Marker         (epoch i32, start offset i64)…   leader epochs that begin, oldest first; an unclean one as its complement
+ *   Truncate       offset i64   removes everything from this offset on, in segment files too
+ *                  [epoch i32]  the last epoch to keep. If absent, all epochs that start at the offset are removed
+ *   LogStart       offset i64   removes everything below. If beyond the log end, the log is reset to start there
+ *   HighWatermark  offset i64   everything below is committed
+ *   Promise        epoch i32    this replica no longer accepts, appends or sends anything in a lower epoch
+ *   Hosted         offset i64   the metadata offset at which this node created the empty log
+ *                  [dropped u8 = 1]   or at which it dropped the log, voiding earlier records except the promise
+ *   Marker         (epoch i32, start offset i64)…   epoch starts, oldest first; an unclean epoch as its complement
  * ```
- * Batch frames hold the record batch verbatim and need no codec. A large batch stands in its file only:
+ * A batch record holds the record batch verbatim and needs no codec. A large batch is written directly to its segment
+ * file, and the WAL holds only a reference:
  * ```
- *   Placed         file i64     base offset of the segment file: its name
- *                  from i64     position where the write began. The batches from there on end with this one
- *                  header       of the batch, 61 bytes
+ *   Placed         file i64     the base offset of the segment file, which is its name
+ *                  from i64     the file position where the write started; this batch is the last of that write
+ *                  header       the batch header, 61 bytes
  * ```
- * It counts when all that was written with it has right checksums, and says that the files are right up to its end.
+ * The reference is valid if every batch of that write has a correct checksum. It then confirms that the segment files
+ * are correct up to the end of the batch.
  */
 import { readInt32, readInt64, writeInt32, writeInt64 } from "../base/Bytes.ts"
 import { BATCH_HEADER_BYTES } from "../wal/Block.ts"
@@ -46,7 +48,7 @@ export const writeDroppedFrame = (into: Uint8Array, at: number, offset: number):
 export const isDroppedFrame = (bytes: Uint8Array, at: number, length: number): boolean =>
   length >= DROPPED_FRAME_BYTES && bytes[at + OFFSET_FRAME_BYTES] === 1
 
-/** `batch[pos]` is where the batch begins. */
+/** Writes a direct-write record for the batch that starts at `batch[pos]`. */
 export const writePlacedFrame = (
   into: Uint8Array,
   at: number,
@@ -60,7 +62,7 @@ export const writePlacedFrame = (
   into.set(batch.subarray(pos, pos + BATCH_HEADER_BYTES), at + PLACED_HEADER_AT)
 }
 
-/** Where the batch's header stands in the frame. */
+/** The position of the batch header within a direct-write record. */
 export const PLACED_HEADER_AT = 16
 
 export const readPlacedFrame = (bytes: Uint8Array, at: number): { readonly file: number; readonly from: number } => ({
@@ -68,13 +70,13 @@ export const readPlacedFrame = (bytes: Uint8Array, at: number): { readonly file:
   from: readInt64(bytes, at + 8)
 })
 
-/** A place in the log: of Truncate. */
+/** Writes a log position, the payload of a Truncate record. */
 export const writePointFrame = (into: Uint8Array, at: number, epoch: number, offset: number): void => {
   writeInt64(into, at, offset)
   writeInt32(into, at + OFFSET_FRAME_BYTES, epoch)
 }
 
-/** The epoch of a place; -1 in a frame that names the offset only. */
+/** Reads the epoch of a log position, or returns -1 if the record has only an offset. */
 export const readPointFrameEpoch = (bytes: Uint8Array, at: number, length: number): number =>
   length >= POINT_FRAME_BYTES ? readInt32(bytes, at + OFFSET_FRAME_BYTES) : -1
 

@@ -1,14 +1,16 @@
 /**
- * Where the batches of one partition lie in the WAL: in offset order, found by binary search.
+ * An in-memory index of one partition's batches in the WAL, sorted by offset for binary search.
  *
- * One growable block of memory, 24 bytes a batch, and nothing at all for a partition that has none:
+ * The index is one growable buffer with 24 bytes per batch. A partition without batches allocates nothing.
  * ```
  *   0 f64 maxTimestamp    8 u32 baseOffset - origin    12 u32 address - origin    16 u32 length    20 u32 offsets
  * ```
- * Offsets and addresses are relative to the partition's own origins, which move when the block is rebuilt. Addresses need
- * not rise with offsets: small leftovers of old segments are carried forward in the WAL and then lie behind newer batches.
+ * Offsets and WAL addresses are relative to per-partition origins, which move when the buffer is rebuilt. Addresses do
+ * not always increase with offsets: small leftovers in old WAL segments are relocated to the head of the WAL, after
+ * newer batches.
  *
- * It deliberately holds no bytes and knows no segments: the settler drops the prefix that is in files.
+ * By design, the index holds no record data and knows nothing about segments. The flusher drops the entries of batches
+ * that it has flushed.
  */
 import { assert } from "../base/Assert.ts"
 
@@ -23,13 +25,13 @@ const EMPTY_U32 = new Uint32Array(0)
 export class LogIndex {
   #f64: Float64Array = EMPTY_F64
   #u32: Uint32Array = EMPTY_U32
-  /** Entries [head, tail) of the block are in use. */
+  /** Entries [head, tail) of the buffer are in use. */
   #head = 0
   #tail = 0
   #capacity = 0
   #originOffset = 0
   #originAddress = 0
-  /** Position in the block from which addresses rise with offsets. */
+  /** The buffer position from which addresses increase with offsets. */
   #risingFrom = 0
 
   get size(): number {
@@ -38,15 +40,15 @@ export class LogIndex {
   get memoryBytes(): number {
     return this.#f64.byteLength
   }
-  /** Base of the first batch; -1 when empty. */
+  /** The base offset of the first batch, or -1 if the index is empty. */
   get firstOffset(): number {
     return this.size === 0 ? -1 : this.baseOffset(0)
   }
-  /** From this batch on addresses rise with offsets; before it lie those that were carried forward. */
+  /** The index of the batch from which addresses increase with offsets. Relocated batches come before it. */
   get risingFrom(): number {
     return Math.max(0, this.#risingFrom - this.#head)
   }
-  /** End of the last batch; -1 when empty. */
+  /** The end offset of the last batch, or -1 if the index is empty. */
   get endOffset(): number {
     return this.size === 0 ? -1 : this.endOffsetOf(this.size - 1)
   }
@@ -56,7 +58,7 @@ export class LogIndex {
     if (this.#tail === this.#head) {
       this.#head = this.#tail = this.#risingFrom = 0
       this.#originOffset = baseOffset
-      // Carried batches may be swapped to other addresses, but never to one below the oldest segment.
+      // Relocated batches may get other addresses, but never an address below the oldest segment.
       this.#originAddress = address
     } else if (
       baseOffset - this.#originOffset > U32_MAX ||
@@ -77,7 +79,7 @@ export class LogIndex {
     this.#tail = at + 1
   }
 
-  /** `i` counts from the first batch that is still indexed. */
+  /** Returns the base offset of batch `i`, counting from the first batch that is still indexed. */
   baseOffset(i: number): number {
     return this.#originOffset + this.#u32[(this.#head + i) * 6 + 2]!
   }
@@ -94,11 +96,14 @@ export class LogIndex {
     return this.#f64[(this.#head + i) * 3]!
   }
 
-  /** The batch that contains `offset`, or the first one after it; `size` when all end at or before it. */
+  /**
+   * Returns the index of the batch that contains `offset`, or else of the next batch. Returns `size` if there is
+   * neither.
+   */
   indexOf(offset: number): number {
     let low = 0
     let high = this.size
-    // Most readers are at the end, and the way there leads through memory that nobody has touched for long.
+    // Most readers are near the end, and a full binary search would touch cold memory.
     if (high > NEAR_END && this.endOffsetOf(high - NEAR_END) <= offset) low = high - NEAR_END
     while (low < high) {
       const middle = (low + high) >>> 1
@@ -108,13 +113,13 @@ export class LogIndex {
     return low
   }
 
-  /** The batch that begins exactly at `baseOffset`, or -1. */
+  /** Returns the index of the batch that starts exactly at `baseOffset`, or -1. */
   exactly(baseOffset: number): number {
     const i = this.indexOf(baseOffset)
     return i < this.size && this.baseOffset(i) === baseOffset ? i : -1
   }
 
-  /** The batch now lies at `address` (carried forward). */
+  /** Records that batch `i` was relocated to `address`. */
   moveTo(i: number, address: number): void {
     if (address < this.#originAddress || address - this.#originAddress > U32_MAX) {
       this.#rebase(address)
@@ -123,21 +128,21 @@ export class LogIndex {
     this.#risingFrom = Math.max(this.#risingFrom, this.#head + i + 1)
   }
 
-  /** The first `count` batches are elsewhere now. */
+  /** Drops the first `count` batches. */
   dropFirst(count: number): void {
-    assert(count <= this.size, "no more batches can be dropped than there are")
+    assert(count <= this.size, "cannot drop more batches than the index holds")
     this.#head += count
     if (this.#head === this.#tail) this.clear()
   }
 
   /** Keeps the first `count` batches. */
   keepFirst(count: number): void {
-    assert(count <= this.size, "no more batches can be kept than there are")
+    assert(count <= this.size, "cannot keep more batches than the index holds")
     this.#tail = this.#head + count
     if (count === 0) this.clear()
   }
 
-  /** Gives the memory back. */
+  /** Empties the index and releases its memory. */
   clear(): void {
     this.#head = this.#tail = this.#risingFrom = 0
     if (this.#f64.byteLength > CAPACITY_MIN * ENTRY_BYTES) {
@@ -156,14 +161,14 @@ export class LogIndex {
   #makeRoom(): void {
     const used = this.size
     const capacity = this.#capacity
-    // Half of it free in front: reuse the block. Otherwise twice the size.
+    // Reuse the buffer if at least half of it is free. Otherwise double its size.
     const target = used * 2 <= capacity && capacity > 0 ? this.#f64 : undefined
     const buffer =
       target === undefined ? new ArrayBuffer(Math.max(CAPACITY_MIN, capacity * 2) * ENTRY_BYTES) : undefined
     const f64 = buffer === undefined ? this.#f64 : new Float64Array(buffer)
     const from = this.#head * 3
     const end = this.#tail * 3
-    // As 32-bit words: copying a word pair through a double could change the bits of a NaN pattern.
+    // Copy as 32-bit words, because copying a word pair through a double could change the bits of a NaN pattern.
     const u32 = buffer === undefined ? this.#u32 : new Uint32Array(buffer)
     if (buffer === undefined) u32.copyWithin(0, from * 2, end * 2)
     else u32.set(this.#u32.subarray(from * 2, end * 2))
@@ -175,7 +180,7 @@ export class LogIndex {
     this.#tail = used
   }
 
-  /** Moves the origins so that a batch at `newAddress` has its place among the others. */
+  /** Moves the origins so that `newAddress` fits in the 32-bit relative range. */
   #rebase(newAddress: number): void {
     const originOffset = this.baseOffset(0)
     const originAddress = Math.min(newAddress, this.#lowestAddress())

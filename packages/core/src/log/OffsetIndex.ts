@@ -1,9 +1,10 @@
 /**
- * Kafka's sparse offset index (`.index`): 8 bytes an entry, (last offset of a batch - base offset of the file) i32 and the
- * batch's position in the `.log` i32, both rising.
+ * Kafka's sparse offset index (`.index`). Each 8-byte entry has a batch's last offset relative to the file's base
+ * offset (i32) and the batch's position in the `.log` file (i32). Both increase.
  *
- * Holds the file's image, for searching and for appending. It is never trusted blindly: it is not fsynced, so after a crash
- * `sanitized` keeps only the part that could be true, and a reader checks the batch that it lands on.
+ * This class holds the file's contents in memory for searching and appending. The file is not fsynced, so it is never
+ * trusted blindly: after a crash `sanitized` keeps only the plausible prefix, and readers verify the batch that an
+ * entry points to.
  */
 import { readInt32, writeInt32 } from "../base/Bytes.ts"
 
@@ -23,7 +24,7 @@ export class OffsetIndex {
   get size(): number {
     return this.#length / OFFSET_ENTRY_BYTES
   }
-  /** The file's content. A view: valid until the next `append`. */
+  /** The file's contents, as a view that is valid until the next `append`. */
   get bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.#length)
   }
@@ -45,7 +46,10 @@ export class OffsetIndex {
     this.#length += OFFSET_ENTRY_BYTES
   }
 
-  /** The last entry whose batch ends at or before `offset`; -1 when there is none. Scan forward from its position. */
+  /**
+   * Returns the last entry whose batch ends at or before `offset`, or -1 if there is none. Scan forward from its
+   * position.
+   */
   entryBefore(offset: number): number {
     return this.#last((i) => this.lastOffset(i) <= offset)
   }
@@ -61,17 +65,17 @@ export class OffsetIndex {
     return low - 1
   }
 
-  /** The last entry whose batch begins at or before `position`; -1 when there is none. */
+  /** Returns the last entry whose batch starts at or before `position`, or -1 if there is none. */
   entryAt(position: number): number {
     return this.#last((i) => this.position(i) <= position)
   }
 
-  /** Keeps the entries of batches that begin before `endPosition`. */
+  /** Keeps only the entries of batches that start before `endPosition`. */
   truncateTo(endPosition: number): void {
     while (this.size > 0 && this.position(this.size - 1) >= endPosition) this.#length -= OFFSET_ENTRY_BYTES
   }
 
-  /** The longest prefix of `bytes` whose entries rise and lie inside a file of `logBytes`. */
+  /** Loads the longest prefix of `bytes` whose entries increase and point inside a log file of `logBytes` bytes. */
   static sanitized(baseOffset: number, bytes: Uint8Array, logBytes: number): OffsetIndex {
     const index = new OffsetIndex(baseOffset, bytes)
     let kept = 0

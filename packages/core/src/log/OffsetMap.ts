@@ -1,28 +1,33 @@
 /**
- * The newest offset of each key, for one pass of the cleaner, within a memory that is given.
+ * A fixed-size map from each key to its latest offset, used for one compaction pass.
  *
- * Keys are known by a fingerprint, as in Kafka, so that a long key takes no more than a short one: 12 bytes a slot, and ten
- * million keys fit the default memory in one pass. Each further pass reads the whole log again, so what a key takes decides
- * how compaction grows with the number of keys.
+ * As in Kafka, keys are stored as fingerprints, so every key takes one 12-byte slot whatever its length. Ten million
+ * keys fit in the default memory. Each additional pass reads the whole log again, so the slot size determines how
+ * compaction scales with the number of keys.
  *
  * ```
- * slot = offset - base + 1, in as few bits as the offsets need (0: free) | fingerprint, what is left of 96 bits: 64 or more
+ * slot = offset - base + 1, in as few bits as needed (0: free) | fingerprint, the rest of the 96 bits: 64 or more
  * ```
- * Two keys are taken for one when their fingerprints agree and they lie in the same run of slots, whose place comes from 32
- * further bits: with ten million keys once in 10^13 passes, while disks lose a bit once in 10^5 such passes. `seed` keeps
- * clients from looking for such keys, and from choosing keys that all fall into one place.
+ * Two keys collide only if their fingerprints match and they land in the same run of slots, whose position comes from
+ * 32 more hash bits. With ten million keys that happens once in 10^13 passes, whereas a disk flips a bit once in 10^5
+ * such passes. `seed` prevents clients from searching for colliding keys, and from choosing keys that all hash to the
+ * same position.
  *
- * Nothing is moved when it fills up: the slots are made once, for the number of offsets that can come, and untouched ones cost no
- * memory of the machine. When it is full `put` says so; the pass then ends where it is, and another one goes on from there.
+ * The map never resizes. Slots are allocated once for the number of possible offsets, and untouched slots use no
+ * physical memory. When the map is full, `put` returns false; the pass then ends there, and the next pass continues
+ * from that offset.
  */
 import { assert } from "../base/Assert.ts"
 
 const SLOT_WORDS = 3
 const SLOT_BYTES = 4 * SLOT_WORDS
 const SLOTS_MIN = 16
-/** Beyond it a search takes long; below it memory is given away. Kafka's `log.cleaner.io.buffer.load.factor`. */
+/**
+ * The maximum load factor, like Kafka's `log.cleaner.io.buffer.load.factor`. Higher makes lookups slow; lower wastes
+ * memory.
+ */
 const LOAD_MAX = 0.9
-/** Where memory does not matter. */
+/** The load factor to use if there is enough memory. */
 const LOAD_WANTED = 0.6
 const SLOTS_MAX = 2 ** 28
 const RELATIVE_MAX = 2 ** 32 - 1
@@ -30,21 +35,21 @@ const RELATIVE_MAX = 2 ** 32 - 1
 export class OffsetMap {
   readonly #words: Int32Array
   readonly #slots: number
-  /** Different keys that find room. */
+  /** The number of distinct keys that fit. */
   readonly sizeMax: number
   readonly #baseOffset: number
-  /** Largest offset less `baseOffset`, plus 1. */
+  /** The largest offset minus `baseOffset`, plus 1. */
   readonly #relativeMax: number
   /** The bits of a slot's first word that hold the offset. */
   readonly #offsetMask: number
   readonly #seed: number
-  /** Of the key that was looked at last: where its search begins, and its fingerprint. */
+  /** Scratch space for the last hashed key: its starting slot and its fingerprint. */
   readonly #key = new Int32Array(4)
   #size = 0
 
-  /** For offsets in [baseOffset, endOffset). */
+  /** Creates a map for offsets in [baseOffset, endOffset). */
   constructor(memoryBytesMax: number, baseOffset: number, endOffset: number, seed: number) {
-    assert(endOffset >= baseOffset, "the offsets of a pass are a range")
+    assert(endOffset >= baseOffset, "the end offset of a pass must not be below its base offset")
     const count = endOffset - baseOffset
     const slotsMax = Math.min(SLOTS_MAX, Math.floor(memoryBytesMax / SLOT_BYTES))
     this.#slots = Math.max(SLOTS_MIN, Math.min(slotsMax, Math.ceil(count / LOAD_WANTED)))
@@ -57,7 +62,7 @@ export class OffsetMap {
     this.#seed = seed | 0
   }
 
-  /** Different keys. */
+  /** The number of distinct keys. */
   get size(): number {
     return this.#size
   }
@@ -65,15 +70,17 @@ export class OffsetMap {
     return this.#words.byteLength
   }
 
-  /** Notes that the key at `bytes[start, start + length)` was written at `offset`. False: no room for a further key. */
+  /**
+   * Records that the key at `bytes[start, start + length)` was written at `offset`. Returns false if the map is full.
+   */
   put(bytes: Uint8Array, start: number, length: number, offset: number): boolean {
     const relative = offset - this.#baseOffset + 1
-    assert(relative > 0, "a key's offset lies in the range of the pass")
+    assert(relative > 0, "a key's offset must be within the range of the pass")
     if (relative > this.#relativeMax) return false
     const at = this.#find(bytes, start, length)
     const words = this.#words
     const known = (words[at]! & this.#offsetMask) >>> 0
-    assert(relative > known, "the offsets of a key rise")
+    assert(relative > known, "the offsets of a key must increase")
     const key = this.#key
     if (known === 0) {
       if (this.#size === this.sizeMax) return false
@@ -85,13 +92,13 @@ export class OffsetMap {
     return true
   }
 
-  /** The newest offset that was put for the key; -1 when there is none. */
+  /** Returns the latest offset recorded for the key, or -1 if there is none. */
   get(bytes: Uint8Array, start: number, length: number): number {
     const relative = (this.#words[this.#find(bytes, start, length)]! & this.#offsetMask) >>> 0
     return relative === 0 ? -1 : relative - 1 + this.#baseOffset
   }
 
-  /** Place in `#words` of the slot that holds the key, or of the free one where it would go. */
+  /** Returns the index in `#words` of the key's slot, or of the free slot where it belongs. */
   #find(bytes: Uint8Array, start: number, length: number): number {
     const key = this.#key
     fingerprint(bytes, start, length, this.#seed, key)
@@ -112,8 +119,8 @@ export class OffsetMap {
 }
 
 /**
- * 128 bits of a key, mixed as Murmur3 does: four lanes with multipliers of their own, each fed by the one before it, so that no
- * difference of two keys cancels out in all of them.
+ * Hashes a key to 128 bits, in the style of Murmur3. There are four lanes, each with its own multipliers and each mixed
+ * with a neighbor, so that no difference between two keys cancels out in all lanes.
  */
 export const fingerprint = (bytes: Uint8Array, start: number, length: number, seed: number, into: Int32Array): void => {
   let a = seed ^ 0x243f_6a88
@@ -122,7 +129,7 @@ export const fingerprint = (bytes: Uint8Array, start: number, length: number, se
   let d = seed ^ 0x0370_7344
   const end = start + length
   for (let at = start; at <= end; at += 4) {
-    // The last word holds what is left, none to three bytes, and the length.
+    // The last word holds the remaining 0 to 3 bytes and their count.
     const word =
       at + 4 <= end
         ? bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)

@@ -1,16 +1,21 @@
 /**
- * What batches without a sequence have made of their producers: markers, and offsets that a transaction commits. They bring a producer's
- * epoch and that of its coordinator, and are not among its remembered batches. The last changes are kept with their offsets, so that a
- * cut takes back just what the cut part had brought.
+ * The history of producer epoch changes made by batches that have no sequence number: transaction markers and
+ * transactional offset commits. Such a batch sets the producer epoch and coordinator epoch, but is not among the
+ * producer's remembered batches. The latest changes ("marks") are stored with their offsets, so that a truncation
+ * undoes exactly the changes that it removes.
  *
- * **Shape** pairs of a producer id and a number. The last pair of a producer has the epoch of its coordinator, and who reads them into a
- * map gets just that. A producer has three pairs a mark, oldest first (offset, epoch, coordinator's epoch), or that last pair alone.
- * **Memory** up to 500 bytes for a producer that writes in transactions, nothing for others.
+ * **Shape** The encoding is a list of (producer id, number) pairs. A producer has three pairs per mark (offset, epoch,
+ * coordinator epoch), oldest first, or a single pair with its coordinator epoch. Either way the last pair is the
+ * coordinator epoch, so reading the pairs into a map yields just that.
+ * **Memory** Up to 500 bytes per transactional producer, and nothing for other producers.
  */
 
-/** A coordinator waits until its marker is committed: a fail-over takes back one or two. */
+/**
+ * The number of marks kept per producer. A coordinator waits for each marker to commit, so a failover undoes only one
+ * or two.
+ */
 export const MARKS_REMEMBERED = 5
-/** In the place of an epoch: from this offset on there were marks, and only the log tells which. */
+/** A placeholder epoch: the marks from this offset on were evicted, and can be recovered only from the log. */
 export const FORGOTTEN = -2
 const NONE = -1
 
@@ -23,10 +28,10 @@ interface Mark {
 type Pair = readonly [producerId: number, value: number]
 
 export class ProducerMarks {
-  /** Invariant: no list is empty, and each is in the order of offsets. */
+  /** Invariant: each list is non-empty and sorted by offset. */
   readonly #marks = new Map<number, Array<Mark>>()
 
-  /** The newest epoch that such a batch has brought; -1: there was none; or `FORGOTTEN`. */
+  /** Returns the producer's latest marked epoch, -1 if it has none, or `FORGOTTEN`. */
   epochOf(producerId: number): number {
     return this.#newest(producerId)?.epoch ?? NONE
   }
@@ -35,14 +40,14 @@ export class ProducerMarks {
     return this.#newest(producerId)?.coordinatorEpoch ?? NONE
   }
 
-  /** Producers that have a mark at or beyond `offset`. */
+  /** Returns the producers that have a mark at or after `offset`. */
   markedFrom(offset: number): ReadonlySet<number> {
     const found = new Set<number>()
     for (const [producerId, marks] of this.#marks) if (marks.at(-1)!.offset >= offset) found.add(producerId)
     return found
   }
 
-  /** One that changes nothing is not kept. */
+  /** Adds a mark, unless it changes nothing. */
   add(producerId: number, offset: number, epoch: number, coordinatorEpoch: number): void {
     const marks = this.#marks.get(producerId)
     if (marks === undefined) {
@@ -78,7 +83,10 @@ export class ProducerMarks {
     return pairs
   }
 
-  /** `markerOffsets`: where the last marker of a producer lies, as far as that is known otherwise. */
+  /**
+   * Restores the marks. `markerOffsets` has the offset of each producer's last marker, if it is known from another
+   * source.
+   */
   decode(pairs: ReadonlyArray<Pair>, markerOffsets: ReadonlyMap<number, number>): void {
     this.clear()
     for (let i = 0; i < pairs.length; ) {

@@ -1,26 +1,31 @@
 /**
- * Idempotence of one partition: what each producer id appended last, so that a retry is answered with the original offset
- * and a gap in its sequence is refused.
+ * Idempotent producer state for one partition. It remembers what each producer id last appended, so that a retry gets
+ * the original offset and a gap in the sequence is rejected.
  *
- * Kafka's rules: the last five batches a producer are remembered; exactly the same (epoch, first, last sequence) is a
- * duplicate; the next batch must start one after the last sequence (2^31-1 is followed by 0); an epoch below the current
- * one is fenced; a new epoch starts at sequence 0; a producer id without state may start anywhere.
+ * The rules are Kafka's. The last five batches of each producer are remembered. A batch with the same epoch, first
+ * sequence and last sequence as one of them is a duplicate. The next batch must start one after the last sequence
+ * (2^31-1 wraps to 0). An epoch below the current one is fenced, a new epoch starts at sequence 0, and a producer id
+ * without state may start at any sequence.
  *
- * Unlike in Kafka, a transactional batch can only duplicate a batch of the open transaction. librdkafka reuses the sequence of a batch
- * that timed out in an aborted transaction; acknowledging the new batch as a duplicate would lose its records.
+ * Unlike in Kafka, a transactional batch can only duplicate a batch of the open transaction. librdkafka reuses the
+ * sequence of a batch that timed out in an aborted transaction; acknowledging the new batch as a duplicate would lose
+ * its records.
  *
- * The state follows the log and nothing else: `appended` for each batch, `truncateTo` when the log is cut. A batch that is
- * told of twice counts once, so a state may be brought up to date from an offset that it already knows of. Batches keep
- * their own epoch, and so do markers (`ProducerMarks`), so that a cut across a change of epoch is undone exactly; where more was
- * cut than is remembered, `truncateTo` says so and the owner rebuilds the state from the log.
+ * The state derives only from the log: call `appended` for each batch, and `truncateTo` when the log is truncated.
+ * Passing a batch twice has no effect, so a replay may start at an offset that the state already covers. Batches and
+ * markers (`ProducerMarks`) keep their own epochs, so a truncation across an epoch change is undone exactly. If a
+ * truncation removes more than is remembered, `truncateTo` returns false and the caller rebuilds the state from the
+ * log.
  *
- * **Bounds** nobody is forgotten within the expiration time. Instead of that a producer that would be one too many for the
- * node (`ProducerBudget`) is refused: forgetting another one would store that one's next retry twice, without a word.
+ * **Bounds** No producer is evicted before it expires, because its next retry would then be stored twice without any
+ * error. Instead, new producers are rejected once the node reaches its limit (`ProducerBudget`).
  *
- * **Memory** about 80 bytes for a producer of one batch, 170 for one of five or more. From `PRODUCERS_A_TABLE` on the producers
- * are spread over `TABLES` tables, so that no single step (growth, expiry, a piece of a snapshot) visits them all.
+ * **Memory** About 80 bytes for a producer with one batch, and 170 with five or more. Above `PRODUCERS_A_TABLE`,
+ * producers are spread over `TABLES` tables, so that no single step (growth, expiry, one chunk of a snapshot) visits
+ * them all.
  *
- * Transactions are told to `transactions`, which lives and is written with this state. No clock: time is an argument.
+ * Transactions are tracked in `transactions`, which is updated and stored together with this state. Time is always an
+ * argument.
  */
 import { assert } from "../base/Assert.ts"
 import { readInt16, readInt32, readInt64, writeInt32 } from "../base/Bytes.ts"
@@ -33,18 +38,18 @@ import { hashOfProducer, NO_ROW, ProducerTable, sequenceAfter } from "./Producer
 import { TransactionTable } from "./TransactionTable.ts"
 
 export const BATCHES_REMEMBERED = 5
-/** Kafka's default of `producer.id.expiration.ms`. */
+/** Kafka's default for `producer.id.expiration.ms`. */
 export const PRODUCER_EXPIRATION_MS = 86_400_000
 export const PRODUCERS_A_TABLE = 4096
-/** What one may cost, with five batches and the waste of growing. */
+/** The worst-case memory per producer: five batches plus the slack from table growth. */
 export const PRODUCER_BYTES = 170
 const TABLES = 256
-/** Tables that one call of `expire` looks at: about 10 ms with ten million producers. */
+/** The number of tables that one `expire` call scans, which takes about 10 ms with ten million producers. */
 const TABLES_A_ROUND = 32
 
 const NO_EPOCH = -1
 
-/** In the place of the count: encoded transactions come first. */
+/** Written instead of the producer count to indicate that encoded transactions come first. */
 const WITH_TRANSACTIONS = -1
 
 // Offsets into the header of a record batch v2.
@@ -55,13 +60,12 @@ const PRODUCER_EPOCH = 51
 const BASE_SEQUENCE = 53
 
 export const TOO_MANY_PRODUCERS =
-  "This node remembers as many idempotent producers as its memory allows, so it takes no new ones. Use producers for longer " +
-  "instead of making new ones, lower producer.id.expiration.ms, or give the node more memory."
+  "This node has reached its memory limit for idempotent producers and cannot accept new ones. Reuse producers " + "instead of creating new ones, lower producer.id.expiration.ms, or give the node more memory."
 
 export const SEQUENCE_OF_ENDED_TRANSACTION =
   "The batch reuses a sequence number of a transaction that has ended. Abort the transaction and send its records again."
 
-/** Producers that all partitions of a node remember together, each counted once a partition. */
+/** The limit on remembered producers across all partitions of a node. A producer counts once per partition. */
 export class ProducerBudget {
   used = 0
   readonly max: number
@@ -73,12 +77,15 @@ export class ProducerBudget {
 export interface ActiveProducer {
   readonly producerId: number
   readonly epoch: number
-  /** -1: in its newest epoch there is nothing but a marker. */
+  /** -1 if the producer's latest epoch has only a marker. */
   readonly lastSequence: number
   readonly lastAppendMillis: number
 }
 
-/** **Shape** `errorCode` NONE without `duplicate`: append it. NONE with `duplicate`: answer with that batch's offsets. */
+/**
+ * The result of a sequence check. If `errorCode` is NONE, append the batch, or respond with the offsets of `duplicate`
+ * if it is set.
+ */
 export interface ProducerCheck {
   readonly errorCode: ErrorCode
   readonly duplicate: { readonly baseOffset: number; readonly endOffset: number } | undefined
@@ -94,14 +101,14 @@ const TOO_MANY: ProducerCheck = { errorCode: ErrorCode.POLICY_VIOLATION, duplica
 const NO_TABLES: ReadonlyArray<ProducerTable> = []
 
 export class ProducerState {
-  /** None, one, or `TABLES`. */
+  /** Zero, one or `TABLES` tables. */
   #tables: Array<ProducerTable> | undefined
   #size = 0
   #nextExpired = 0
   readonly transactions = new TransactionTable()
   readonly #expirationMs: () => number
   readonly #budget: ProducerBudget
-  /** Raised when something was taken back that had been told of: what was read of the state before is void. */
+  /** Incremented whenever the state is rolled back, which invalidates anything read from it earlier. */
   rewinds = 0
 
   constructor(
@@ -112,11 +119,11 @@ export class ProducerState {
     this.#budget = budget
   }
 
-  /** Producers with state. */
+  /** The number of producers with state. */
   get size(): number {
     return this.#size
   }
-  /** Nothing is known that the log does not say. */
+  /** Whether there is no producer or transaction state. */
   get isEmpty(): boolean {
     return this.#size === 0 && this.transactions.isEmpty
   }
@@ -126,19 +133,19 @@ export class ProducerState {
   get memoryBytes(): number {
     return this.tables.reduce((sum, table) => sum + table.memoryBytes, 0)
   }
-  /** Internal: for reading the state in pieces. */
+  /** Internal: for reading the state in chunks. */
   get tables(): ReadonlyArray<ProducerTable> {
     return this.#tables ?? NO_TABLES
   }
 
-  /** The newest epoch that the producer has written with; -1: it is not known. */
+  /** Returns the latest epoch that the producer has written with, or -1 if it is unknown. */
   epochOf(producerId: number): number {
     const table = this.#tableOf(producerId)
     const row = table?.find(producerId) ?? NO_ROW
     return table === undefined || row === NO_ROW ? NO_EPOCH : table.epoch(row)
   }
 
-  /** Whether only a marker tells that the producer has come to `epoch`: no batch of its own does. */
+  /** Returns whether the producer's current epoch is `epoch` and only a marker, not a data batch, records that. */
   isOnlyMarked(producerId: number, epoch: number): boolean {
     const table = this.#tableOf(producerId)
     const row = table?.find(producerId) ?? NO_ROW
@@ -147,7 +154,10 @@ export class ProducerState {
     return newest === NO_ROW || table.batchEpoch(newest) !== epoch
   }
 
-  /** Whether the batch at `pos` may be appended; changes nothing. A batch without producer id always may. */
+  /**
+   * Checks whether the batch at `pos` may be appended, without changing the state. A batch without a producer id always
+   * may.
+   */
   check(bytes: Uint8Array, pos: number, nowMillis: number): ProducerCheck {
     const producerId = readInt64(bytes, pos + PRODUCER_ID)
     if (producerId < 0) return ACCEPTED
@@ -182,7 +192,7 @@ export class ProducerState {
       if (table.lastOffsetDelta(batch) !== count - 1) continue
       return { errorCode: ErrorCode.NONE, duplicate: { baseOffset, endOffset: baseOffset + count } }
     }
-    // Its last batches were cut and those before them deleted: as with one that is not known, any sequence may be the next.
+    // Its last batches were truncated and the earlier ones deleted, so accept any sequence, as for an unknown producer.
     if (newest === NO_ROW && table.hasForgotten(row)) return ACCEPTED
     const expected =
       newest === NO_ROW || table.batchEpoch(newest) !== epoch ? 0 : sequenceAfter(table.lastSequence(newest), 1)
@@ -190,8 +200,8 @@ export class ProducerState {
   }
 
   /**
-   * The batch at `pos` is in the log from `baseOffset` on. Also for batches found in recovery and sent by a leader. Its header is
-   * enough, but for control batches.
+   * Records that the batch at `pos` was appended at `baseOffset`. This includes batches found during recovery or
+   * received from a leader. Only the header is needed, except for control batches.
    */
   appended(bytes: Uint8Array, pos: number, baseOffset: number, nowMillis: number): void {
     const producerId = readInt64(bytes, pos + PRODUCER_ID)
@@ -201,7 +211,7 @@ export class ProducerState {
     let table = this.#tableOf(producerId)
     let row = table?.find(producerId) ?? NO_ROW
     if (table !== undefined && row !== NO_ROW && this.#isExpired(table, row, nowMillis)) {
-      // It was taken for a new one when its sequence was checked.
+      // The sequence check treated this expired producer as new, so start over.
       this.#remove(table, row)
       row = NO_ROW
     }
@@ -212,7 +222,7 @@ export class ProducerState {
     }
     table.setLastAppendMillis(row, nowMillis)
     if (epoch > table.epoch(row)) table.setEpoch(row, epoch)
-    // A control batch (transaction marker) has no sequence: it moves the epoch only.
+    // A control batch (transaction marker) has no sequence and only updates the epoch.
     const flags = bytes[pos + FLAGS]!
     if (first < 0 || (flags & CONTROL_FLAG) !== 0) return this.#unnumbered(bytes, pos, producerId, epoch, baseOffset)
     if ((flags & TRANSACTIONAL_FLAG) !== 0) this.transactions.wrote(producerId, baseOffset)
@@ -232,7 +242,10 @@ export class ProducerState {
     else this.transactions.wroteUnnumbered(producerId, epoch, baseOffset, flags === TRANSACTIONAL_FLAG)
   }
 
-  /** Base of the newest remembered batch of the producer that ends at or before `endOffset`; -1 when there is none. */
+  /**
+   * Returns the base offset of the producer's latest remembered batch that ends at or before `endOffset`, or -1 if
+   * there is none.
+   */
   lastBatchBelow(producerId: number, endOffset: number): number {
     const table = this.#tableOf(producerId)
     const row = table?.find(producerId) ?? NO_ROW
@@ -243,11 +256,12 @@ export class ProducerState {
   }
 
   /**
-   * The log was cut: everything at or beyond `endOffset` is gone.
+   * Rolls the state back after the log was truncated to `endOffset`.
    *
-   * **Shape** false when some producer had more batches or markers than are remembered and lost all of those: the caller must
-   * rebuild the state from a snapshot or the log, this one then lacks that producer or has an older epoch of it.
-   * **Gotchas** batches that had made room for those which are cut do not come back. Their producer had its answers to them.
+   * Returns false if a producer lost all of its remembered batches or markers but had earlier ones. The state then
+   * lacks that producer or has an outdated epoch for it, and the caller must rebuild it from a snapshot or the log.
+   * **Gotchas** Batches that were evicted to make space for the truncated batches are not restored. Their producer has
+   * already received the responses for them.
    */
   truncateTo(endOffset: number): boolean {
     this.rewinds++
@@ -265,8 +279,9 @@ export class ProducerState {
   }
 
   /**
-   * Gives a producer the epoch of what is left of it. False: only the log tells that. Also for one that has lost nothing here: of a
-   * snapshot the tables may be newer than the marks.
+   * Resets a producer's epoch from its remaining batches and marks. Returns false if the epoch can be recovered only
+   * from the log. This also runs for producers that lost nothing, because a snapshot's tables may be newer than its
+   * marks.
    */
   #rewind(table: ProducerTable, row: number, isCut: boolean): boolean {
     const producerId = table.producerId(row)
@@ -282,8 +297,8 @@ export class ProducerState {
   }
 
   /**
-   * Gives back the memory of producers that have not appended for the expiration time. They count as unknown from that
-   * moment on, so it does not matter that of very many only a part is looked at in one call.
+   * Frees the memory of producers that have not appended within the expiration time. An expired producer is already
+   * treated as unknown, so it is fine that one call scans only some of the tables.
    */
   expire(nowMillis: number): void {
     const { tables } = this
@@ -303,7 +318,7 @@ export class ProducerState {
     this.transactions.clear()
   }
 
-  /** What DescribeProducers shows: producers that have not expired, in no order. */
+  /** Yields the unexpired producers for DescribeProducers, in no particular order. */
   *active(nowMillis: number): Iterable<ActiveProducer> {
     for (const producer of this.entries()) {
       if (nowMillis - producer.lastAppendMillis < this.expirationMs) yield producer
@@ -323,8 +338,9 @@ export class ProducerState {
   }
 
   /**
-   * **Shape** count i32, then the producers as `ProducerStateCodec` writes them; where there were transactions, -1 i32 and their
-   * length i32 before that. The frame around it carries a checksum.
+   * Encodes the state as a count (i32) followed by the producers in the `ProducerStateCodec` format. If there were
+   * transactions, this is preceded by -1 (i32), their length (i32) and their encoding. The enclosing record has the
+   * checksum.
    */
   encode(): Uint8Array {
     const transactions = this.transactions.isEmpty ? undefined : this.transactions.encode()
@@ -341,7 +357,7 @@ export class ProducerState {
     return bytes
   }
 
-  /** Replaces this state by an encoded one. The caller has checked its checksum: a wrong length is a defect. */
+  /** Replaces this state with an encoded state. The caller has verified the checksum, so a wrong length is a bug. */
   decode(bytes: Uint8Array): void {
     this.clear()
     const behind = readInt32(bytes, 0) === WITH_TRANSACTIONS ? 8 + readInt32(bytes, 4) : 0
@@ -349,11 +365,11 @@ export class ProducerState {
     this.add(bytes.subarray(behind + 4))
     assert(
       this.#size === readInt32(bytes, behind),
-      "an encoded producer state must hold all the producers that it counts"
+      "an encoded producer state must contain as many producers as its count says"
     )
   }
 
-  /** Adds encoded producers, without their count, that are not here yet. */
+  /** Adds encoded producers (without a leading count). They must not be present yet. */
   add(bytes: Uint8Array): void {
     decodeProducers(bytes, (producerId) => {
       this.#count(1)
@@ -383,7 +399,7 @@ export class ProducerState {
     return tables[hashOfProducer(producerId) % TABLES]
   }
 
-  /** The same, with room for one more. */
+  /** Like `#tableOf`, but ensures that there is space for one more producer. */
   #tableFor(producerId: number): ProducerTable {
     this.#tables ??= [new ProducerTable()]
     if (this.#tables.length === 1 && this.#tables[0]!.size === PRODUCERS_A_TABLE) this.#spread(this.#tables[0]!)

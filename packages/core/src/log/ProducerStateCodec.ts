@@ -1,8 +1,8 @@
 /**
- * Producers as snapshots and checkpoints hold them. The frame around them says how many there are, or where they end.
+ * The encoding of producers in snapshots and checkpoints. The enclosing record gives their count or total length.
  *
- * **Shape** per producer: id i64, epoch i16, lastAppendMillis i64, forgotten i8, batch count i8, and per batch, oldest first:
- * epoch i16, first sequence i32, last sequence i32, base offset i64, end offset i64.
+ * **Shape** Per producer: id i64, epoch i16, lastAppendMillis i64, forgotten i8, batch count i8. Then per batch, oldest
+ * first: epoch i16, first sequence i32, last sequence i32, base offset i64, end offset i64.
  */
 import { assert } from "../base/Assert.ts"
 import { readInt16, readInt32, readInt64, writeInt16, writeInt32, writeInt64 } from "../base/Bytes.ts"
@@ -17,7 +17,7 @@ export const encodedLength = (table: ProducerTable): number => {
   return length
 }
 
-/** Answers where they end in `bytes`. */
+/** Encodes the table's producers into `bytes` at `start`, and returns the end position. */
 export const encodeProducers = (table: ProducerTable, bytes: Uint8Array, start: number): number => {
   let pos = start
   for (const row of table.rows()) {
@@ -41,17 +41,17 @@ export const encodeProducers = (table: ProducerTable, bytes: Uint8Array, start: 
   return pos
 }
 
-/** The checksum around `bytes` fits: what does not fit from here on is a defect. */
+/** Decodes producers. The caller has verified the checksum of `bytes`, so any inconsistency is a bug. */
 export const decodeProducers = (bytes: Uint8Array, tableFor: (producerId: number) => ProducerTable): void => {
   let pos = 0
   while (pos < bytes.length) {
-    assert(pos + PRODUCER_BYTES <= bytes.length, "encoded producers must end where the last of them ends")
+    assert(pos + PRODUCER_BYTES <= bytes.length, "encoded producers must not end in a partial entry")
     const producerId = readInt64(bytes, pos)
     const table = tableFor(producerId)
     const row = table.add(producerId, readInt16(bytes, pos + 8), readInt64(bytes, pos + 10))
     const [forgotten, batches] = [bytes[pos + 18] === 1, bytes[pos + 19]!]
     pos += PRODUCER_BYTES
-    assert(pos + batches * BATCH_BYTES <= bytes.length, "an encoded producer must have all the batches that it counts")
+    assert(pos + batches * BATCH_BYTES <= bytes.length, "an encoded producer must contain as many batches as its count says")
     for (let i = 0; i < batches; i++, pos += BATCH_BYTES) {
       const baseOffset = readInt64(bytes, pos + 10)
       const lastOffsetDelta = readInt64(bytes, pos + 18) - baseOffset - 1

@@ -1,20 +1,21 @@
 /**
- * Rows of producers and of the batches that each wrote last: one part of a `ProducerState`, which knows what they mean.
+ * A compact hash table of producers and their latest batches. It is the storage behind `ProducerState`, which
+ * interprets the data.
  *
- * Everything lies in one array of 8-byte words, so that a producer costs 32 bytes and each of its batches 24, with nothing
- * for the garbage collector to visit. A row is named by its first word; rows that were freed are used again. The owner
- * splits tables before they grow large: growing copies the whole table in one turn.
+ * All rows live in one array of 8-byte words, so a producer takes 32 bytes and a batch 24, and the garbage collector
+ * has nothing to trace. A row is identified by the index of its first word, and freed rows are reused. `ProducerState`
+ * splits a table before it gets large, because growing copies the whole table in one event-loop tick.
  *
  * ```
- * producer  id f64, last append f64, newest batch i32, next of the bucket i32, epoch i32, batches i32 (bit 8: some forgotten)
- * batch     base offset f64, first sequence i32, last offset delta i32, epoch i32, batch before it i32
+ * producer  id f64, last append f64, newest batch i32, next in bucket i32, epoch i32, batches i32 (bit 8: some evicted)
+ * batch     base offset f64, first sequence i32, last offset delta i32, epoch i32, previous batch i32
  * ```
  */
 export const NO_ROW = -1
 
 const SEQUENCE_MAX = 2_147_483_647
 
-/** The sequence number `steps` after `sequence`, in the ring of 0 … 2^31-1. */
+/** Returns the sequence number `steps` after `sequence`, wrapping from 2^31-1 to 0. */
 export const sequenceAfter = (sequence: number, steps: number): number =>
   steps <= SEQUENCE_MAX - sequence ? sequence + steps : steps - (SEQUENCE_MAX - sequence) - 1
 
@@ -23,10 +24,13 @@ const BATCH_WORDS = 3
 const WORDS_MIN = 16
 const BUCKETS_MIN = 2
 const FORGOTTEN = 256
-/** A producer with five batches takes less than five times the words of one without any. */
+/**
+ * The ratio of allocated words to producer words above which a table is compacted. Even with five batches per producer,
+ * the words in use give a ratio below 5.
+ */
 const WASTE_MAX = 10
 
-/** Spreads ids, which are given out in order, over 32 bits. The low 8 are for who chooses the table. */
+/** Spreads sequentially assigned producer ids over 32 bits. The low 8 bits select the table. */
 export const hashOfProducer = (producerId: number): number => {
   let hash = (producerId | 0) ^ Math.floor(producerId / 4_294_967_296)
   hash = Math.imul(hash ^ (hash >>> 16), 0x45d9f3b)
@@ -35,10 +39,10 @@ export const hashOfProducer = (producerId: number): number => {
 }
 
 export class ProducerTable {
-  /** Producers. */
+  /** The number of producers. */
   size = 0
   #words: Float64Array
-  /** The same memory. */
+  /** A 32-bit view of `#words`. */
   #ints: Int32Array
   #used = 0
   #freeProducer = NO_ROW
@@ -60,7 +64,7 @@ export class ProducerTable {
     return row
   }
 
-  /** A producer that is not here yet, without batches. */
+  /** Adds a new producer without batches, and returns its row. */
   add(producerId: number, epoch: number, lastAppendMillis: number): number {
     if (this.size === this.#buckets.length) this.#growBuckets()
     let row = this.#freeProducer
@@ -111,7 +115,7 @@ export class ProducerTable {
   batches(row: number): number {
     return this.#ints[2 * row + 7]! & (FORGOTTEN - 1)
   }
-  /** Whether it had batches before the oldest one that is remembered. */
+  /** Returns whether older batches of the producer were evicted. */
   hasForgotten(row: number): boolean {
     return this.#ints[2 * row + 7]! >= FORGOTTEN
   }
@@ -163,7 +167,7 @@ export class ProducerTable {
     this.#freeRow(row, batch)
   }
 
-  /** Of at least two. */
+  /** Drops the producer's oldest batch. It must have at least two. */
   dropOldest(row: number): void {
     let last = this.newest(row)
     while (this.before(this.before(last)) !== NO_ROW) last = this.before(last)
@@ -178,7 +182,7 @@ export class ProducerTable {
     this.#freeBatch = batch
   }
 
-  /** Each producer once; the one that was visited last may be removed. */
+  /** Yields each producer's row once. The current row may be removed during iteration. */
   *rows(): Iterable<number> {
     for (let bucket = 0; bucket < this.#buckets.length; bucket++) {
       for (let row = this.#buckets[bucket]!; row !== NO_ROW; ) {
@@ -189,7 +193,7 @@ export class ProducerTable {
     }
   }
 
-  /** Writes the producer with all its batches into another table, which does not have it yet. */
+  /** Copies the producer and its batches into another table, which must not contain it yet. */
   copyTo(row: number, other: ProducerTable): void {
     const copy = other.add(this.producerId(row), this.epoch(row), this.lastAppendMillis(row))
     const batches: Array<number> = []
@@ -201,7 +205,7 @@ export class ProducerTable {
     if (this.hasForgotten(row)) other.setForgotten(copy)
   }
 
-  /** Most of its memory is for producers that are gone. */
+  /** Whether most of the table's memory belongs to removed producers. */
   get isWasteful(): boolean {
     return this.#words.length > WORDS_MIN && this.size * PRODUCER_WORDS * WASTE_MAX < this.#words.length
   }

@@ -1,15 +1,16 @@
 /**
- * Which segment files of a partition may go: a plan, made of numbers only.
+ * Retention planning: decides from segment statistics which segment files of a partition can be deleted.
  *
- * Kafka's rules: whole segments from the front; by time while the largest timestamp of the segment is older than
- * `retention.ms`; by size while the log without the segment is still at least `retention.bytes`; whatever lies wholly below
- * the log start offset. Never anything at or beyond `endOffset` (the high watermark). The active segment goes like any other.
+ * The rules are Kafka's. Whole segments are deleted, oldest first. A segment is deleted if its largest timestamp is
+ * older than `retention.ms`, if the log would still have at least `retention.bytes` without it, or if it lies entirely
+ * below the log start offset. Nothing at or beyond `endOffset` (the high watermark) is deleted. The active segment is
+ * treated like any other.
  */
 export interface RetentionSegment {
   readonly baseOffset: number
   readonly endOffset: number
   readonly bytes: number
-  /** -1 when no record has a timestamp; then the age is unknown. */
+  /** -1 if no record has a timestamp, in which case the age is unknown. */
   readonly maxTimestamp: number
 }
 
@@ -20,7 +21,10 @@ export interface RetentionLimits {
   readonly retentionBytes: number
 }
 
-/** The log start offset after retention: the end of the last segment that goes, or `logStartOffset` when none goes. */
+/**
+ * Returns the log start offset after retention: the end of the last deleted segment, or `logStartOffset` if nothing is
+ * deleted.
+ */
 export const planRetention = (
   segments: ReadonlyArray<RetentionSegment>,
   logStartOffset: number,

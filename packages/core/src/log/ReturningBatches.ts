@@ -1,12 +1,14 @@
 /**
- * First batches of producers that were refused for a moment, and will come again.
+ * Tracks the first batch of a new producer when it was rejected with a retriable error and is expected to be retried.
  *
- * A producer has several requests on their way. While a partition knows nothing of it any sequence is taken from it, since its records may
- * have been deleted. So when its first batch is refused for a moment (too few replicas, a coordinator that moves), the one behind it
- * must be told that it is out of order. Otherwise the first one could never be stored any more.
+ * A producer has several requests in flight. A partition accepts any sequence from an unknown producer, because its
+ * earlier records may have been deleted. So if the first batch is rejected temporarily (too few replicas, or a
+ * coordinator change), the next batch must be rejected as out of order. Otherwise the first batch could never be
+ * stored.
  *
- * Kept by the partition's leader, in memory, until the producer has written: it is about requests that are on their way. One that
- * does not come again in time was given up, and some clients go on behind it all the same.
+ * This state concerns only in-flight requests, so the partition leader keeps it in memory until the producer has
+ * written. If the retry does not arrive in time, the batch is assumed to be abandoned, because some clients carry on
+ * with later sequences anyway.
  */
 import { baseSequence, producerEpoch, producerId } from "../record/RecordBatch.ts"
 
@@ -17,10 +19,10 @@ interface Returning {
   readonly refusedAt: number
 }
 
-/** Clients wait a second at most before they send again; a node that is busy may keep them longer. */
+/** How long to wait for the retry. Clients back off for one second at most, but a busy node may delay them further. */
 export const RETURNS_WITHIN_MS = 10_000
 
-/** Producers that begin at the same time. Of more the oldest are forgotten. */
+/** The maximum number of tracked producers. Beyond that, the oldest are evicted. */
 export const RETURNING_MAX = 10_000
 
 export class ReturningBatches {
@@ -30,12 +32,12 @@ export class ReturningBatches {
     return this.#producers.size
   }
 
-  /** The batch at `pos` was refused for now. Its producer is not known here. */
+  /** Records that the batch at `pos`, from an unknown producer, was rejected with a retriable error. */
   refused(bytes: Uint8Array, pos: number, nowMs: number): void {
     const id = producerId(bytes, pos)
     const epoch = producerEpoch(bytes, pos)
     const sequence = baseSequence(bytes, pos)
-    // Markers have none.
+    // Markers have no sequence.
     if (sequence < 0) return
     const known = this.#producers.get(id)
     if (known !== undefined && (known.epoch > epoch || (known.epoch === epoch && known.sequence < sequence))) return
@@ -48,7 +50,7 @@ export class ReturningBatches {
     this.#producers.set(id, { epoch, sequence, refusedAt: nowMs })
   }
 
-  /** Whether one that was before the batch at `pos` is still to come. */
+  /** Returns whether an earlier batch from the same producer is still expected before the batch at `pos`. */
   isExpectedBefore(bytes: Uint8Array, pos: number, nowMs: number): boolean {
     const id = producerId(bytes, pos)
     const known = this.#producers.get(id)
@@ -60,7 +62,10 @@ export class ReturningBatches {
     return known.epoch === producerEpoch(bytes, pos) && baseSequence(bytes, pos) > known.sequence
   }
 
-  /** The producer has written, or its transaction has ended: from now on the log says what comes next. */
+  /**
+   * Stops tracking a producer that has written or whose transaction has ended. From now on, the log determines its next
+   * sequence.
+   */
   settled(id: number): void {
     this.#producers.delete(id)
   }

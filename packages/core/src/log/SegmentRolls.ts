@@ -1,13 +1,15 @@
 /**
- * Where Kafka would have begun a new segment: the segments of the part of a log that is not in files yet.
+ * Segment boundaries for the part of a log that is not flushed to segment files yet, placed where Kafka would roll a
+ * new segment.
  *
- * Retention, compaction and the settler all go by them, so that `segment.ms` and `segment.bytes` mean the same wherever the
- * bytes lie. Kafka's rules, batch by batch: a batch begins a new segment when it would not fit into `segment.bytes`, when its
- * largest timestamp is more than `segment.ms` (less the jitter) after the one of the segment's first batch, when the offset
- * index is full, and when its offset would not fit 31 bits. Records without timestamps are judged by the clock.
+ * Retention, compaction and the flusher all use these boundaries, so `segment.ms` and `segment.bytes` mean the same
+ * wherever the data is stored. The rules are Kafka's. A batch starts a new segment if it would exceed `segment.bytes`,
+ * if its largest timestamp is more than `segment.ms` (minus the jitter) after that of the segment's first batch, if the
+ * offset index is full, or if its relative offset would not fit in 31 bits. Wall-clock time is used for records without
+ * timestamps.
  *
- * Numbers only, and nothing that must be stored: after a start the same batches give the same segments. The jitter of a
- * segment therefore comes from its base offset, not from chance.
+ * Nothing here is persisted: after a restart, the same batches produce the same segments. That is why a segment's
+ * jitter derives from its base offset and is not random.
  */
 import type { TopicSettings } from "../config/TopicSettings.ts"
 
@@ -15,14 +17,14 @@ export interface LogSegment {
   readonly baseOffset: number
   endOffset: number
   bytes: number
-  /** Largest timestamp of the first batch; -1 when it has none. */
+  /** The largest timestamp of the first batch, or -1 if it has none. */
   readonly firstTimestamp: number
   /** -1 when no record has a timestamp. */
   maxTimestamp: number
-  /** When the segment was first and last seen to grow: the age of records without timestamps. */
+  /** When the segment was first and last appended to. These give the age of records without timestamps. */
   readonly begunMillis: number
   changedMillis: number
-  /** Entries that its offset index has, or would have, and bytes since the last one. */
+  /** The number of entries that its offset index has or would have, and the bytes since the last entry. */
   indexEntries: number
   bytesSinceIndex: number
 }
@@ -41,7 +43,10 @@ export type RollLimits = Pick<
 const RELATIVE_OFFSET_MAX = 2_147_483_647
 const INDEX_ENTRY_BYTES = 8
 
-/** What of `segment.ms` is left out for the segment that begins there, so that partitions written alike do not all roll at once. */
+/**
+ * Returns the amount to subtract from `segment.ms` for the segment at `baseOffset`, so that similar partitions do not
+ * all roll at once.
+ */
 export const rollJitterMs = (seed: number, baseOffset: number, limits: RollLimits): number => {
   const most = Math.min(limits.segmentJitterMs, limits.segmentMs)
   if (most <= 0) return 0
@@ -51,26 +56,29 @@ export const rollJitterMs = (seed: number, baseOffset: number, limits: RollLimit
   return ((hash ^ (hash >>> 15)) >>> 0) % most
 }
 
-/** `max.compaction.lag.ms` counts from a record to its cleaning, which needs a segment that is complete. */
+/**
+ * Returns the effective `segment.ms`. `max.compaction.lag.ms` caps it, because a record can be compacted only after its
+ * segment has rolled.
+ */
 const segmentMsMax = ({ compacts, maxCompactionLagMs, segmentMs }: RollLimits): number =>
   compacts && maxCompactionLagMs > 0 ? Math.min(maxCompactionLagMs, segmentMs) : segmentMs
 
 export class SegmentRolls {
-  /** In offset order; the last one is Kafka's active segment. */
+  /** The segments in offset order. The last one is Kafka's active segment. */
   readonly segments: Array<LogSegment> = []
   readonly #seed: number
 
-  /** `seed` tells partitions apart in their jitter. */
+  /** `seed` gives each partition a different jitter. */
   constructor(seed: number) {
     this.#seed = seed
   }
 
-  /** Everything below was added; -1: nothing yet. */
+  /** The end offset of the last batch added, or -1 if there is none. */
   get endOffset(): number {
     return this.segments.at(-1)?.endOffset ?? -1
   }
 
-  /** The next batch of the log. */
+  /** Adds the next batch of the log. */
   add(
     baseOffset: number,
     endOffset: number,
@@ -96,7 +104,7 @@ export class SegmentRolls {
     active.changedMillis = nowMillis
   }
 
-  /** Whether a segment begins exactly at `offset`. */
+  /** Returns whether a segment starts exactly at `offset`. */
   beginsAt(offset: number): boolean {
     let low = 0
     let high = this.segments.length
@@ -108,12 +116,15 @@ export class SegmentRolls {
     return this.segments[low]?.baseOffset === offset
   }
 
-  /** Forgets the segments that end at or before `offset`: they are gone, or somebody else knows them now. */
+  /** Drops the segments that end at or before `offset`, because they were deleted or are now tracked elsewhere. */
   dropBelow(offset: number): void {
     this.#dropFirst(offset, this.segments.length)
   }
 
-  /** The same for what is in files now. The last one stays: the next batch may still belong to it. */
+  /**
+   * Drops the segments that are flushed up to `offset`. Keeps the last segment, because the next batch may still belong
+   * to it.
+   */
   settledTo(offset: number): void {
     this.#dropFirst(offset, this.segments.length - 1)
   }
@@ -134,7 +145,7 @@ export class SegmentRolls {
     nowMillis: number
   ): boolean {
     const { firstTimestamp, begunMillis } = active
-    // After lost data: the gap stays one between two segments.
+    // A gap left by lost data always falls between two segments.
     if (baseOffset !== active.endOffset) return true
     if (active.bytes + bytes > limits.segmentBytes) return true
     if (endOffset - 1 - active.baseOffset > RELATIVE_OFFSET_MAX) return true

@@ -1,9 +1,10 @@
 /**
- * Kafka's sparse time index (`.timeindex`): 12 bytes an entry, timestamp i64 and (offset - base offset of the file) i32,
- * both rising. An entry says: no record up to and including that offset is newer than that timestamp.
+ * Kafka's sparse time index (`.timeindex`). Each 12-byte entry has a timestamp (i64) and an offset relative to the
+ * file's base offset (i32). Both increase. An entry means that no record up to and including that offset is newer than
+ * that timestamp.
  *
- * Holds the file's image. Not fsynced, so `sanitized` keeps only what could be true; and it only says where a scan may
- * begin, so a missing entry costs time, never a wrong answer.
+ * This class holds the file's contents in memory. The file is not fsynced, so `sanitized` keeps only the plausible
+ * prefix. The index only tells a scan where to start, so a missing entry costs time but never causes a wrong result.
  */
 import { readInt32, readInt64, writeInt32, writeInt64 } from "../base/Bytes.ts"
 
@@ -23,7 +24,7 @@ export class TimeIndex {
   get size(): number {
     return this.#length / TIME_ENTRY_BYTES
   }
-  /** The file's content. A view: valid until the next `maybeAppend`. */
+  /** The file's contents, as a view that is valid until the next `maybeAppend`. */
   get bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.#length)
   }
@@ -34,7 +35,7 @@ export class TimeIndex {
     return this.baseOffset + readInt32(this.#bytes, i * TIME_ENTRY_BYTES + 8)
   }
 
-  /** Appends unless the timestamp or the offset does not rise. */
+  /** Appends an entry if both the timestamp and the offset increase. */
   maybeAppend(timestamp: number, offset: number): boolean {
     const last = this.size - 1
     if (timestamp < 0 || (last >= 0 && (timestamp <= this.timestamp(last) || offset <= this.offset(last)))) return false
@@ -49,7 +50,10 @@ export class TimeIndex {
     return true
   }
 
-  /** An offset up to which every record is older than `timestamp`: the search begins there. Base offset when unknown. */
+  /**
+   * Returns the offset at which to start a search: every record up to it is older than `timestamp`. Falls back to the
+   * base offset.
+   */
   offsetBefore(timestamp: number): number {
     let low = 0
     let high = this.size
@@ -61,12 +65,12 @@ export class TimeIndex {
     return low === 0 ? this.baseOffset : this.offset(low - 1)
   }
 
-  /** Keeps the entries of offsets below `endOffset`. */
+  /** Keeps only the entries for offsets below `endOffset`. */
   truncateTo(endOffset: number): void {
     while (this.size > 0 && this.offset(this.size - 1) >= endOffset) this.#length -= TIME_ENTRY_BYTES
   }
 
-  /** The longest prefix of `bytes` whose entries rise and name offsets below `endOffset`. */
+  /** Loads the longest prefix of `bytes` whose entries increase and have offsets below `endOffset`. */
   static sanitized(baseOffset: number, bytes: Uint8Array, endOffset: number): TimeIndex {
     const index = new TimeIndex(baseOffset, bytes)
     let kept = 0

@@ -1,15 +1,16 @@
 /**
- * The transactions in one partition's log: which are open, which were aborted, and from where on readers of committed records must
- * wait.
+ * The transactions in one partition's log: which are open, which were aborted, and where `read_committed` consumers
+ * must stop.
  *
- * Follows the log and nothing else, like the state of producers that it belongs to. A transaction opens with its first batch and ends with
- * a marker. Until the marker is committed the transaction is *unsettled*: a fail-over may take the marker back, and then it is open
- * again. Only markers beyond the high watermark can be taken back cleanly; after a deeper cut the state is made anew from the log.
+ * Like the producer state that owns it, the table derives only from the log. A transaction opens with its first batch
+ * and ends with a marker. Until the marker is committed, the transaction is *unreplicated*: a failover may truncate the
+ * marker, which reopens the transaction. Only markers above the high watermark can be undone exactly. After a deeper
+ * truncation, the state is rebuilt from the log.
  *
- * Aborted transactions are kept as long as their records: readers are told of them, because records of different fate lie
- * among each other.
+ * An aborted transaction is kept as long as its records exist. Consumers need the list because committed and aborted
+ * records are interleaved.
  *
- * **Memory** about 100 bytes for an open transaction, 32 for an aborted one.
+ * **Memory** About 100 bytes per open transaction, and 32 per aborted transaction.
  */
 import { assert } from "../base/Assert.ts"
 import { readInt32, readInt64, writeInt32, writeInt64 } from "../base/Bytes.ts"
@@ -19,9 +20,9 @@ import { ProducerMarks } from "./ProducerMarks.ts"
 export interface AbortedTransaction {
   readonly producerId: number
   readonly firstOffset: number
-  /** Of the marker. */
+  /** The offset of the abort marker. */
   readonly lastOffset: number
-  /** Everything below it was settled when the marker came: no transaction that ends later reaches there. */
+  /** The last stable offset when the marker was written. No transaction that ends later has records below it. */
   readonly lastStableOffset: number
 }
 
@@ -35,23 +36,28 @@ const NONE = -1
 const HEADER_BYTES = 32
 
 export class TransactionTable {
-  /** producer id → first offset. Transactions open in the order of offsets, so the first one is the oldest. */
+  /**
+   * Maps producer id to first offset. Insertion order is offset order, so the first entry is the oldest transaction.
+   */
   #open = new Map<number, number>()
-  /** Not committed yet, in the order of their markers. */
+  /** Ended transactions whose marker is not committed yet, in marker order. */
   #unsettled: Array<Ended> = []
-  /** In the order of their markers. */
+  /** Aborted transactions in marker order. */
   #aborted: Array<AbortedTransaction> = []
-  /** Internal: epochs of producers and coordinators, as markers have brought them. */
+  /** Internal: the producer and coordinator epochs set by markers. */
   readonly marks = new ProducerMarks()
-  /** What lies below it was told of already, and counts once. */
+  /** Batches below this offset were already applied, and are ignored if passed again. */
   #toldTo = 0
-  /** Markers below it are committed and no longer among the unsettled ones. */
+  /** Markers below this offset are committed and have been removed from `#unsettled`. */
   #settledTo = 0
 
-  /** How often aborted transactions have gone from here: who has read their records before must not answer after it. */
+  /**
+   * Incremented when aborted transactions are removed. If it changes during a read, the records read earlier must not
+   * be returned.
+   */
   cleanings = 0
 
-  /** There has never been one: the case of nearly all partitions. */
+  /** Whether the partition has never had a transaction, which is true for nearly all partitions. */
   get isEmpty(): boolean {
     return this.#toldTo === 0
   }
@@ -62,30 +68,36 @@ export class TransactionTable {
     return this.#aborted
   }
 
-  /** First offset of the producer's open transaction; -1: it has none. */
+  /** Returns the first offset of the producer's open transaction, or -1 if it has none. */
   firstOffsetOf(producerId: number): number {
     return this.#open.get(producerId) ?? NONE
   }
 
-  /** Whether the producer's batch at `offset` belongs to its open transaction. */
+  /** Returns whether the producer's batch at `offset` belongs to its open transaction. */
   isInOpen(producerId: number, offset: number): boolean {
     const firstOffset = this.firstOffsetOf(producerId)
     return firstOffset !== NONE && firstOffset <= offset
   }
 
-  /** Epoch of the coordinator that ended the producer's last transaction; -1: unknown. An older one must not end another. */
+  /**
+   * Returns the epoch of the coordinator that ended the producer's last transaction, or -1 if unknown. Coordinators
+   * with an older epoch are fenced.
+   */
   coordinatorEpochOf(producerId: number): number {
     return this.marks.coordinatorEpochOf(producerId)
   }
 
-  /** A batch of a transaction lies at `baseOffset`. */
+  /** Records a transactional batch at `baseOffset`. */
   wrote(producerId: number, baseOffset: number): void {
     if (baseOffset < this.#toldTo) return
     this.#toldTo = baseOffset + 1
     if (!this.#open.has(producerId)) this.#open.set(producerId, baseOffset)
   }
 
-  /** A batch without a sequence lies at `baseOffset` that is no marker. `opens`: it belongs to a transaction. */
+  /**
+   * Records a batch at `baseOffset` that has no sequence and is not a marker. `opens`: whether it belongs to a
+   * transaction.
+   */
   wroteUnnumbered(producerId: number, epoch: number, baseOffset: number, opens: boolean): void {
     if (baseOffset < this.#toldTo) return
     this.marks.add(producerId, baseOffset, epoch, this.coordinatorEpochOf(producerId))
@@ -93,7 +105,7 @@ export class TransactionTable {
     this.#toldTo = baseOffset + 1
   }
 
-  /** A marker lies at `offset`. One that ends nothing changes nothing for readers. */
+  /** Records a marker at `offset`. A marker without an open transaction has no effect on consumers. */
   ended({ producerId, producerEpoch, committed, coordinatorEpoch }: TransactionMarker, offset: number): void {
     if (offset < this.#toldTo) return
     this.#toldTo = offset + 1
@@ -108,12 +120,15 @@ export class TransactionTable {
     this.#aborted.push({ producerId, firstOffset, lastOffset: offset, lastStableOffset })
   }
 
-  /** The producer is forgotten. It has no open transaction. */
+  /** Removes a producer, which must have no open transaction. */
   forget(producerId: number): void {
     this.marks.forget(producerId)
   }
 
-  /** Where readers of committed records must stop, given what is committed; -1: nowhere. */
+  /**
+   * Returns the offset at which `read_committed` consumers must stop for this high watermark, or -1 if no transaction
+   * holds them back.
+   */
   firstUnstable(highWatermark: number): number {
     let settled = 0
     while (settled < this.#unsettled.length && this.#unsettled[settled]!.markerOffset < highWatermark) settled++
@@ -123,7 +138,7 @@ export class TransactionTable {
     return first
   }
 
-  /** Transactions whose aborted records a reader may meet in [from, end), in the order of their first offsets. */
+  /** Returns the aborted transactions that may have records in [from, end), sorted by first offset. */
   abortedBetween(from: number, end: number): ReadonlyArray<AbortedTransaction> {
     const found: Array<AbortedTransaction> = []
     for (let i = this.#markedFrom(from); i < this.#aborted.length; i++) {
@@ -134,7 +149,7 @@ export class TransactionTable {
     return found.sort((a, b) => a.firstOffset - b.firstOffset)
   }
 
-  /** Whether the record of `producerId` at `offset`, which belongs to a transaction that has ended, was aborted. */
+  /** Returns whether the producer's record at `offset` was aborted. The record's transaction must have ended. */
   isAborted(producerId: number, offset: number): boolean {
     for (let i = this.#markedFrom(offset); i < this.#aborted.length; i++) {
       const one = this.#aborted[i]!
@@ -149,7 +164,10 @@ export class TransactionTable {
     return this.#unsettled.filter(({ markerOffset }) => markerOffset >= offset).map(({ producerId }) => producerId)
   }
 
-  /** The log was cut at `endOffset`. False: a marker went that had been committed, and the state must be made anew. */
+  /**
+   * Rolls back after the log was truncated to `endOffset`. Returns false if a committed marker was removed, in which
+   * case the state must be rebuilt.
+   */
   truncateTo(endOffset: number): boolean {
     const open = [...this.#open].filter(([, firstOffset]) => firstOffset < endOffset)
     for (const { producerId, firstOffset } of this.#aborted.splice(this.#markedFrom(endOffset))) {
@@ -167,14 +185,18 @@ export class TransactionTable {
     return exact
   }
 
-  /** Records below `offset` are gone. A transaction that began there stays open until its marker comes. */
+  /**
+   * Handles the deletion of records below `offset`. A transaction that started there stays open until its marker
+   * arrives.
+   */
   startAt(offset: number): void {
     this.#forgetAborted(offset)
   }
 
   /**
-   * Below `offset` the records of aborted transactions are gone: readers need not be told of them, and must not be. No open transaction
-   * reaches there. So where all that is known here lies below, what it has as open has ended since, and the marker may be gone as well.
+   * Handles compaction up to `offset`. The aborted records below it are gone, so their transactions must no longer be
+   * reported to consumers. No transaction is still open below `offset`. So if this table has seen only lower offsets,
+   * every transaction that it lists as open has since ended, and its marker may be gone too.
    */
   cleanedTo(offset: number): void {
     if (offset > this.#toldTo) this.#open.clear()
@@ -199,8 +221,9 @@ export class TransactionTable {
   }
 
   /**
-   * **Shape** counts i32 of open, unsettled and aborted transactions and of the pairs of `ProducerMarks`, what was told and what is settled
-   * i64, then each in this order: producer id i64 and its offsets i64, or the pair's number i64.
+   * Encodes the table. The header has four counts (i32: open, unreplicated and aborted transactions, and
+   * `ProducerMarks` pairs), then `#toldTo` and `#settledTo` (i64). The entries follow in the same order, each a
+   * producer id (i64) and its offsets or the pair's number (i64).
    */
   encode(): Uint8Array {
     const parts = [
@@ -225,7 +248,7 @@ export class TransactionTable {
     return bytes
   }
 
-  /** Replaces this state by an encoded one, whose checksum the caller has checked. */
+  /** Replaces this state with an encoded state. The caller has verified the checksum. */
   decode(bytes: Uint8Array): void {
     this.clear()
     let at = 16
@@ -244,7 +267,7 @@ export class TransactionTable {
     }
     const pairs = Array.from({ length: readInt32(bytes, 12) }, () => [next(), next()] as const)
     this.marks.decode(pairs, new Map(this.#unsettled.map((one) => [one.producerId, one.markerOffset])))
-    assert(at === bytes.length, "an encoded table of transactions must end where the last of them ends")
+    assert(at === bytes.length, "an encoded transaction table must have no trailing bytes")
   }
 
   #firstOpen(): number {
@@ -252,7 +275,7 @@ export class TransactionTable {
     return NONE
   }
 
-  /** Index of the first aborted transaction whose marker lies at or beyond `offset`. */
+  /** Returns the index of the first aborted transaction whose marker is at or after `offset`. */
   #markedFrom(offset: number): number {
     let [low, high] = [0, this.#aborted.length]
     while (low < high) {

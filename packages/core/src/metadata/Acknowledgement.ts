@@ -1,9 +1,10 @@
 /**
- * When a command may be answered (`metadata.acks`): after the controller's own fsync, or when a quorum holds it.
+ * The acknowledgement policy for metadata commands (`metadata.acks`): respond after the controller's own fsync, or once
+ * a quorum has the command.
  *
- * Whatever the policy says, only commands that may be lost without harm are answered early (rule 27). A producer-id block
- * that vanished would be handed out twice; a vanished registration, fence, election or topic would break a promise that
- * others have acted on.
+ * Whatever the policy, only commands that are harmless to lose are acknowledged early (rule 27). A lost producer id
+ * block would be handed out twice. A lost registration, fence, election or topic would undo something that other nodes
+ * have already acted on.
  */
 import { unreachable } from "../base/Assert.ts"
 import type { Command } from "./Command.ts"
@@ -15,7 +16,7 @@ export type MetadataAcks = "quorum" | "leader"
 export const acksOf = (command: Command, policy: MetadataAcks): MetadataAcks => {
   switch (command._tag) {
     case "AlterConfigs":
-      // Membership and replica counts are only stored as configs.
+      // Membership and replica counts are stored as configs, but must not be lost.
       return command.changes.some(({ name }) => name === STANDING_CONFIG || name === REPLICAS_CONFIG)
         ? "quorum"
         : policy

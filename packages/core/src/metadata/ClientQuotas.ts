@@ -1,8 +1,8 @@
 /**
- * Client quotas: what is kept for an entity, and which of them is in force for a client.
+ * Client quotas: the limits stored for each entity, and the lookup of the effective quota for a client.
  *
- * Limits are only kept and looked up here. Measuring rates, deciding throttle times and judging requests that change quotas
- * is `server`'s.
+ * This module only stores and looks up limits. The `server` package measures rates, computes throttle times and
+ * validates quota changes.
  */
 import { HashMap, Option } from "effect"
 import type { MetadataImage } from "./MetadataImage.ts"
@@ -10,14 +10,14 @@ import type { MetadataImage } from "./MetadataImage.ts"
 export type QuotaEntityType = "user" | "client-id" | "ip"
 
 /**
- * What a quota is for, in Kafka's words.
+ * The entity that a quota applies to, as in Kafka.
  *
- * **Shape** sorted by type, no type twice: `user`, `client-id`, both, or `ip` alone. A null name is the default of its type:
- * everybody for whom nothing closer is set.
+ * **Shape** Sorted by type, with no type repeated: `user`, `client-id`, both, or `ip` alone. A null name is the default
+ * for its type, and applies to every client without a more specific quota.
  */
 export type QuotaEntity = ReadonlyArray<readonly [type: QuotaEntityType, name: string | null]>
 
-/** The keys that quotas have, with Kafka's type of each (its limits are the decision's matter). */
+/** The quota keys, with Kafka's value type for each. Value ranges are checked when a change is validated. */
 export const QUOTA_KEYS = {
   producer_byte_rate: "long",
   consumer_byte_rate: "long",
@@ -29,17 +29,17 @@ export type QuotaKey = keyof typeof QUOTA_KEYS
 
 export interface ClientQuota {
   readonly entity: QuotaEntity
-  /** By key; never empty. */
+  /** The limits by quota key. Never empty. */
   readonly values: ReadonlyMap<string, number>
 }
 
-/** One text for each entity: equal entities, equal texts. Sorts in the order in which quotas are shown. */
+/** Returns a canonical string key for an entity. The keys sort in the order in which quotas are listed. */
 export const entityKey = (entity: QuotaEntity): string => JSON.stringify(entity)
 
-/** The entity in its canonical order of types. */
+/** Returns the entity with its types in canonical order. */
 export const sortedEntity = (entity: QuotaEntity): QuotaEntity => [...entity].sort(([a], [b]) => (a < b ? -1 : 1))
 
-/** Who is asking. Names that are not known are "": they match the defaults only. */
+/** The identity of a client. An unknown name is "", which matches only the defaults. */
 export interface QuotaClient {
   readonly user: string
   readonly clientId: string
@@ -48,12 +48,12 @@ export interface QuotaClient {
 
 export interface QuotaInForce {
   readonly value: number
-  /** The entity that set it, with null names where it is a default. */
+  /** The entity that defines the quota, with null names for defaults. */
   readonly entity: QuotaEntity
   /**
-   * Whose use counts together against the limit: the types of `entity` with the client's own names.
+   * The key under which usage is counted against the limit: the types of `entity` with the client's own names.
    *
-   * **Gotchas** a default is a limit for each one apart, not for all together.
+   * **Gotchas** A default quota applies to each user or client separately, not to all of them combined.
    */
   readonly bucket: string
 }
@@ -78,10 +78,11 @@ const pair = (user: string | null, clientId: string | null): QuotaEntity => [
 ]
 
 /**
- * The quota in force for a client, or undefined where it has no limit.
+ * Returns the effective quota for a client, or undefined if it has no limit.
  *
- * Closest first, for each key on its own: user and client id, user and default client id, user; default user and client id,
- * both defaults, default user; client id, default client id. `connection_creation_rate` goes by address: ip, default ip.
+ * Each key is resolved separately, most specific first: user and client id, user and default client id, user, default
+ * user and client id, both defaults, default user, client id, default client id. `connection_creation_rate` is resolved
+ * by address: ip, then default ip.
  */
 export const quotaOf = (image: MetadataImage, client: QuotaClient, key: QuotaKey): QuotaInForce | undefined => {
   const quotas = image.clientQuotas

@@ -1,9 +1,10 @@
 /**
- * The commands of the metadata log: a tagged union. A command is decided once, carries every id that was chosen (topic ids,
- * epochs, assignments), and is applied by `replay` the same way on every node.
+ * The commands of the metadata log, as a tagged union. A command is decided once and carries every choice that was made
+ * (topic ids, epochs, assignments), so `replay` applies it identically on every node.
  *
- * `commandId` names a command that may be proposed more than once (a forward that is retried after a change of the
- * controller): only its first application has an effect. Null where a proposal is never repeated.
+ * `commandId` identifies a command that may be proposed more than once, such as a forwarded command that is retried
+ * after a controller change. Only its first application has an effect. The id is null for commands that are never
+ * retried.
  */
 import type { Acl } from "../security/Acl.ts"
 import type { DelegationToken, ScramCredential, ScramMechanism } from "../security/Credentials.ts"
@@ -18,23 +19,27 @@ export interface NewPartition {
 
 /** The leader of a new epoch. */
 export interface ElectionOp {
-  /** -1: offline, nobody leads in this epoch. */
+  /** -1 if the partition is offline, with no leader in this epoch. */
   readonly leader: number
-  /** Greater than the expected epoch; epochs in between may be burnt (rule 13). */
+  /** Greater than the expected epoch. Epochs in between may have been used up by failed elections (rule 13). */
   readonly leaderEpoch: number
   readonly unclean: boolean
-  /** Directory of the leader's replica: the command does not apply to another disk under the same id. "" when offline. */
+  /**
+   * The directory id of the leader's replica, so that the command does not apply to another disk under the same node
+   * id. "" if offline.
+   */
   readonly directoryId: string
 }
 
 /**
- * One change of one partition. Null fields stay as they are.
+ * A change to one partition. Null fields are left unchanged.
  *
- * **Errors** refused as a whole, by name in the result, unless `replay` finds both expectations current and the change legal:
- * see `ReplayPartitions`.
- * **Gotchas** a change of the counted replicas is proposed only for an (epoch, config version) that its leader has confirmed
- * (rule 17). That evidence is volatile and is not in the image: the controller holds it, and the two expectations keep it
- * true until the command applies, since a confirmation of (e, v) never becomes false while (e, v) is current.
+ * **Errors** `replay` rejects the whole operation, and lists the partition in its result, unless both expected values
+ * are current and the change is legal. See `ReplayPartitions`.
+ * **Gotchas** A change to the counted replicas may be proposed only for an (epoch, config version) that the leader has
+ * confirmed (rule 17). The confirmation is held in the controller's memory, not in the image. The two expected values
+ * ensure that it still holds when the command is applied, because a confirmation stays valid while its epoch and
+ * version are current.
  */
 export interface PartitionOp {
   readonly topicId: string
@@ -42,19 +47,19 @@ export interface PartitionOp {
   readonly expectedEpoch: number
   readonly expectedConfigVersion: number
   readonly election: ElectionOp | null
-  /** Counted replicas only. Fenced ones are left out when the command applies. */
+  /** Counted replicas only. Fenced replicas are dropped when the command is applied. */
   readonly isr: ReadonlyArray<number> | null
   readonly replicas: ReadonlyArray<number> | null
   readonly adding: ReadonlyArray<number> | null
   readonly removing: ReadonlyArray<number> | null
   readonly target?: ReadonlyArray<number> | null
-  /** Directory of the learner that this op counts, as it was when the learner had caught up. */
+  /** The directory id of the learner that this operation promotes, as of when the learner caught up. */
   readonly countedDirectory?: string | null
-  /** Sets `Move.pending`. Only if every node knows `JointQuorum` (`KnownCommands`). */
+  /** Sets `Move.pending`. Allowed only if every node supports `JointQuorum` (`KnownCommands`). */
   readonly pending?: number
 }
 
-/** Kafka's numbers of IncrementalAlterConfigs. */
+/** The operation codes of Kafka's IncrementalAlterConfigs. */
 export const ConfigOp = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const
 export type ConfigOp = (typeof ConfigOp)[keyof typeof ConfigOp]
 
@@ -99,7 +104,7 @@ export interface CreateTopic extends Identified {
   readonly name: string
   readonly topicId: string
   readonly internal: boolean
-  /** Complete: applying this is the one trigger that creates replicas. */
+  /** The full assignment. Applying it is the only trigger for creating the replicas. */
   readonly partitions: ReadonlyArray<NewPartition>
   readonly configs: ReadonlyArray<readonly [name: string, value: string]>
 }
@@ -112,7 +117,7 @@ export interface DeleteTopic extends Identified {
 export interface CreatePartitions extends Identified {
   readonly _tag: "CreatePartitions"
   readonly topicId: string
-  /** Number of partitions that the topic must have for this to apply. */
+  /** The number of partitions that the topic must currently have for the command to apply. */
   readonly from: number
   readonly partitions: ReadonlyArray<NewPartition>
 }
@@ -132,11 +137,11 @@ export interface ResetPartition extends Identified {
   readonly directoryId: string
 }
 
-/** All of one resource's changes, or none. */
+/** Changes the configs of one resource atomically. */
 export interface AlterConfigs extends Identified {
   readonly _tag: "AlterConfigs"
   readonly resourceType: ConfigResource
-  /** A topic's id (never its name); a broker's id as text, "" for all brokers; a group's id; a subscription's name. */
+  /** A topic id (never its name), a broker id as text ("" for all brokers), a group id, or a subscription name. */
   readonly resource: string
   readonly changes: ReadonlyArray<ConfigChange>
 }
@@ -147,7 +152,7 @@ export interface QuotaChange {
   readonly value: number | null
 }
 
-/** All of one entity's changes, or none. */
+/** Changes the quotas of one entity atomically. */
 export interface AlterClientQuotas extends Identified {
   readonly _tag: "AlterClientQuotas"
   /** Sorted by type (`sortedEntity`). */
@@ -164,31 +169,31 @@ export interface AllocateProducerIds extends Identified {
 export interface SetFeature extends Identified {
   readonly _tag: "SetFeature"
   readonly name: string
-  /** 0 turns the feature off, also where a release would have it on. */
+  /** 0 disables the feature, even if the release enables it by default. */
   readonly level: number
 }
 
-/** ACLs that are there already stay as they are. */
+/** Creates ACLs. Existing ACLs are left unchanged. */
 export interface CreateAcls extends Identified {
   readonly _tag: "CreateAcls"
   readonly acls: ReadonlyArray<Acl>
 }
 
-/** ACLs that are not there are passed over. */
+/** Deletes ACLs. Missing ACLs are ignored. */
 export interface DeleteAcls extends Identified {
   readonly _tag: "DeleteAcls"
   readonly acls: ReadonlyArray<Acl>
 }
 
-/** All of one user's changes, or none. */
+/** Changes the credentials of one user atomically. */
 export interface AlterScramCredentials extends Identified {
   readonly _tag: "AlterScramCredentials"
   readonly user: string
-  /** A null credential is removed. */
+  /** A null credential removes the mechanism's credential. */
   readonly changes: ReadonlyArray<{ readonly mechanism: ScramMechanism; readonly credential: ScramCredential | null }>
 }
 
-/** A new token, or one with another expiry. */
+/** Creates a token or changes its expiry. */
 export interface PutDelegationToken extends Identified {
   readonly _tag: "PutDelegationToken"
   readonly token: DelegationToken
@@ -199,7 +204,7 @@ export interface RemoveDelegationTokens extends Identified {
   readonly tokenIds: ReadonlyArray<string>
 }
 
-/** Who may do what, and how they prove who they are. The first release does not know these. */
+/** The commands for authorization and authentication. The first release does not support them. */
 export type SecurityCommand =
   | CreateAcls
   | DeleteAcls

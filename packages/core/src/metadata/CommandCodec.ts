@@ -1,9 +1,9 @@
 /**
- * Commands as bytes: msgpack, one positional array `[tag, version, commandId, …fields]`.
+ * The binary encoding of metadata commands: one positional msgpack array, `[tag, version, commandId, …fields]`.
  *
- * Positions are never reused or reordered; a field is added at the end under a greater version, and decoding an older version
- * fills it with what it meant then. msgpackr's records extension is off, so that any msgpack library can read the log. The
- * bytes of each command are pinned by goldens in the tests.
+ * Positions are never reused or reordered. A new field is appended under a higher version, and decoding an older
+ * version fills it with the value that was implied then. msgpackr's records extension is off, so that any msgpack
+ * library can read the log. Golden tests pin the bytes of each command.
  */
 import { Packr } from "msgpackr/pack"
 import { unreachable } from "../base/Assert.ts"
@@ -22,23 +22,23 @@ import { ConfigResource } from "./Command.ts"
 import type { EndpointImage } from "./MetadataImage.ts"
 import { aclOf, scramChangeOf, securityFields, tokenOf } from "./SecurityCodec.ts"
 
-/** A log entry or snapshot that this version cannot read: damaged, or written by a newer chronik-effect. */
+/** Thrown for a log entry or snapshot that is corrupt or was written by a newer version of chronik-effect. */
 export class MetadataFormatError extends Error {
   override readonly name = "MetadataFormatError"
 }
 
 const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
 
-/** A value of arrays, numbers, strings, booleans and null as msgpack. The bytes are the caller's own. */
+/** Encodes arrays, numbers, strings, booleans and null as msgpack. The caller owns the returned bytes. */
 export const pack = (value: unknown): Uint8Array => Uint8Array.from(packr.pack(value))
 
-/** The value of one msgpack message that fills `bytes`. */
+/** Decodes the single msgpack value that fills `bytes`. */
 export const unpack = (bytes: Uint8Array): unknown => {
   try {
-    // A view of its own: msgpackr leaves a property on the array that it is given.
+    // Pass a new view, because msgpackr sets a property on the array that it receives.
     return packr.unpack(bytes.subarray(0))
   } catch (cause) {
-    throw new MetadataFormatError(`Metadata bytes are not valid msgpack (${String(cause)}): the log is damaged.`, {
+    throw new MetadataFormatError(`The metadata log is corrupt: its bytes are not valid msgpack (${String(cause)}).`, {
       cause
     })
   }
@@ -64,11 +64,11 @@ const TAG = {
   ResetPartition: 17
 } as const satisfies Record<Command["_tag"], number>
 
-/** Versions that are read, by tag; 1 alone where nothing is said. */
+/** The readable versions by tag. Tags that are not listed have only version 1. */
 const READ: Readonly<Record<number, readonly [first: number, last: number]>> = {
-  // Version 1 of PartitionOps named no directory, and none can be made up for it. Version 3 has `pending`.
+  // Version 1 of PartitionOps had no directory id, and it cannot be inferred. Version 3 adds `pending`.
   [TAG.PartitionOps]: [2, 3],
-  // Version 2 is about groups or client metrics, which a reader of version 1 would take for topics.
+  // Version 2 is for groups and client metrics, which a version 1 reader would mistake for topics.
   [TAG.AlterConfigs]: [1, 2]
 }
 const readVersions = (tag: number): readonly [first: number, last: number] => READ[tag] ?? [1, 1]
@@ -134,7 +134,10 @@ const fieldsOf = (command: Command): ReadonlyArray<unknown> => {
   }
 }
 
-/** Whether an encoded command can be a RegisterNode: its tag, behind the head of a short array, without decoding the rest. */
+/**
+ * Returns whether an encoded command may be a RegisterNode. Checks only the tag, which follows the one-byte array
+ * header.
+ */
 export const mayRegister = (bytes: Uint8Array): boolean => bytes[1] === TAG.RegisterNode
 
 export const packEndpoint = (endpoint: EndpointImage): ReadonlyArray<unknown> => [
@@ -173,17 +176,17 @@ const packElection = (election: ElectionOp): ReadonlyArray<unknown> => [
 ]
 
 /**
- * The command of one log entry.
+ * Decodes the command of one log entry.
  *
- * **Errors** `MetadataFormatError` for damaged bytes and for tags or versions of a newer chronik-effect.
+ * **Errors** Throws `MetadataFormatError` for corrupt bytes, and for tags or versions from a newer chronik-effect.
  */
 export const decodeCommand = (bytes: Uint8Array): Command => {
   const row = new Row(unpack(bytes), "a metadata command")
   const tag = row.number()
   const version = row.number()
   const [first, last] = readVersions(tag)
-  if (version > last) throw tooNew(`version ${version} of the metadata command ${tag}`)
-  if (version < first) throw tooOld(`version ${version} of the metadata command ${tag}`)
+  if (version > last) throw tooNew(`version ${version} of metadata command ${tag}`)
+  if (version < first) throw tooOld(`version ${version} of metadata command ${tag}`)
   const commandId = row.nullable(() => row.string())
   const command = commandOf(tag, row)
   return commandId === null ? command : { ...command, commandId }
@@ -191,11 +194,11 @@ export const decodeCommand = (bytes: Uint8Array): Command => {
 
 const tooNew = (what: string): MetadataFormatError =>
   new MetadataFormatError(
-    `The metadata log holds ${what}, which this chronik-effect does not know: start the newer one.`
+    `The metadata log contains ${what}, which this version of chronik-effect does not support. Run a newer version.`
   )
 
 const tooOld = (what: string): MetadataFormatError =>
-  new MetadataFormatError(`The metadata log holds ${what}, which was never part of a release and is no longer read.`)
+  new MetadataFormatError(`The metadata log contains ${what}, which was never released and is no longer supported.`)
 
 const commandOf = (tag: number, row: Row): Command => {
   switch (tag) {
@@ -253,7 +256,7 @@ const commandOf = (tag: number, row: Row): Command => {
     case TAG.RemoveDelegationTokens:
       return { _tag: "RemoveDelegationTokens", tokenIds: row.strings() }
     default:
-      throw tooNew(`the command ${tag}`)
+      throw tooNew(`command ${tag}`)
   }
 }
 
@@ -313,7 +316,7 @@ const quotaChangeOf = (row: Row): QuotaChange => ({
   value: row.nullable(() => row.number())
 })
 
-/** A cursor over one positional array which checks each field's type: bytes from disk are not trusted. */
+/** A cursor over a positional array. It checks the type of each field, because bytes from disk are not trusted. */
 export class Row {
   readonly #values: ReadonlyArray<unknown>
   readonly #what: string
@@ -325,7 +328,7 @@ export class Row {
     this.#what = what
   }
 
-  /** For a last field that earlier releases did not write. */
+  /** Whether another field follows. Used for trailing fields that earlier releases did not write. */
   get hasMore(): boolean {
     return this.#next < this.#values.length
   }
@@ -343,7 +346,7 @@ export class Row {
 
   bytes(): Uint8Array {
     const value = this.#take()
-    // A copy of its own: what was unpacked is a view of the whole message.
+    // Copy the bytes, because the unpacked value is a view of the whole message.
     return value instanceof Uint8Array ? Uint8Array.from(value) : this.#wrong("bytes", value)
   }
 
@@ -386,7 +389,7 @@ export class Row {
 
   #wrong(expected: string, found: unknown): never {
     throw new MetadataFormatError(
-      `Field ${this.#next - 1} of ${this.#what} should be ${expected} but is ${typeof found}: the metadata log is damaged.`
+      `The metadata log is corrupt: field ${this.#next - 1} of ${this.#what} should be ${expected} but is ` + `${typeof found}.`
     )
   }
 }

@@ -1,9 +1,9 @@
 /**
- * What can be configured, one kind of resource at a time: which keys it has, what is set now, what an unset key inherits, and
- * which sets of values are legal. `DecideConfigs` does the rest alike for all.
+ * The config rules for each resource type: its keys, its current overrides, the values that unset keys inherit, and
+ * which combinations are valid. `DecideConfigs` has the logic that all types share.
  *
- * Error codes and wording are Kafka's, which differ by kind: a bad value of a topic is INVALID_CONFIG, of a broker
- * INVALID_REQUEST.
+ * Error codes and messages follow Kafka, where they differ by type: an invalid value is INVALID_CONFIG for a topic but
+ * INVALID_REQUEST for a broker.
  */
 import { HashMap, Option, Result } from "effect"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
@@ -22,26 +22,29 @@ import { type Decision, type Refusal, refuse, topicNameProblem } from "./Decide.
 import type { MetadataImage } from "./MetadataImage.ts"
 import { ownConfigs } from "./WantedReplicas.ts"
 
-/** Most groups, and most client metrics subscriptions, that may have configs of their own. */
+/** The maximum number of groups with their own configs. The same limit applies to client metrics subscriptions. */
 export const NAMED_RESOURCES_MAX = 10_000
-/** Most keys that may be set for one broker, or for all: unknown ones are kept too. */
+/**
+ * The maximum number of keys for one broker or for the cluster default. It is needed because unknown keys are stored
+ * too.
+ */
 const BROKER_KEYS_MAX = 1_000
 const KEY_LENGTH_MAX = 249
-/** An error message has at most 32,767 bytes. */
+/** Limits the problems listed in one error message, which can be at most 32,767 bytes. */
 const PROBLEMS_SHOWN_MAX = 10
 
 export interface ConfigTarget {
   readonly resourceType: ConfigResource
-  /** As the command names it. */
+  /** The resource's identifier in the command. */
   readonly resource: string
   readonly overrides: ReadonlyMap<string, string>
-  /** What a key without an override is worth here; "" where nothing says. */
+  /** Returns the value of a key that has no override, or "" if it has no default. */
   readonly inherited: (name: string) => string
-  /** Why the resource cannot have these values; `set` are the keys that the request gave a value. */
+  /** Returns the reason why the values are invalid, if any. `set` lists the keys that the request sets. */
   readonly problem: (values: ReadonlyMap<string, string>, set: ReadonlyArray<string>) => Refusal | undefined
-  /** Whether elements may be added to the key's value and taken from it. */
+  /** Returns whether the key supports APPEND and SUBTRACT. */
   readonly isList: (name: string) => boolean
-  /** Kafka's sentence for an operation of lists on a key that is none. */
+  /** Returns Kafka's error message for a list operation on a key that is not a list. */
   readonly noList: (name: string, operation: "APPEND" | "SUBTRACT") => string
 }
 
@@ -99,7 +102,7 @@ const topicTarget = (name: string, image: MetadataImage, broker: BrokerConfig): 
   })
 }
 
-// --- groups and subscriptions: any name will do, and it need not be known before
+// --- groups and subscriptions: any name is allowed, and the resource need not exist yet
 
 const groupTarget = (name: string, image: MetadataImage, broker: BrokerConfig): Decision<ConfigTarget> =>
   name === ""
@@ -135,7 +138,7 @@ const namedTarget = (
   resource,
   overrides: Option.getOrElse(HashMap.get(known, resource), () => NONE),
   inherited: (key) => definitions.get(key)?.default ?? "",
-  // Kafka's controller has no schema of these: no key of theirs is a list to it.
+  // Kafka's controller has no schema for these resources, so it treats none of their keys as a list.
   isList: () => false,
   noList: notAList
 })
@@ -145,7 +148,7 @@ const tooMany = (name: string, known: Named): Refusal | undefined =>
     ? undefined
     : {
         errorCode: ErrorCode.POLICY_VIOLATION,
-        message: `${NAMED_RESOURCES_MAX} resources of this type have configs of their own, which is the most: remove some first.`
+        message: `The limit of ${NAMED_RESOURCES_MAX} resources of this type with their own configs has been reached. ` + "Remove some first."
       }
 
 // --- brokers
@@ -202,7 +205,7 @@ const fixedKeys = (resource: string, set: ReadonlyArray<string>): Refusal | unde
       )
 }
 
-/** A security setting takes effect or is rejected. */
+/** Rejects security settings that would have no effect. */
 const ineffectiveKeys = (
   values: ReadonlyMap<string, string>,
   set: ReadonlyArray<string>,
@@ -212,10 +215,12 @@ const ineffectiveKeys = (
   return problems.length === 0 ? undefined : invalidRequest(problems.slice(0, PROBLEMS_SHOWN_MAX).join(" "))
 }
 
-/** Unknown keys are legal: Kafka keeps them for plugins and shows them as secrets. */
+/**
+ * Validates broker config values. Unknown keys are allowed: Kafka keeps them for plugins and treats them as sensitive.
+ */
 const brokerValuesProblem = (values: ReadonlyMap<string, string>, set: ReadonlyArray<string>): Refusal | undefined => {
   if (values.size > BROKER_KEYS_MAX) {
-    return invalidRequest(`A broker may have at most ${BROKER_KEYS_MAX} keys set at run time.`)
+    return invalidRequest(`A broker can have at most ${BROKER_KEYS_MAX} dynamic configs.`)
   }
   for (const [name, text] of values) {
     const definition = set.includes(name) ? (MOVE_RATES.get(name) ?? definitionOf(name)) : BROKER_CONFIGS.get(name)
@@ -228,10 +233,10 @@ const brokerValuesProblem = (values: ReadonlyMap<string, string>, set: ReadonlyA
 const tooLong = (values: ReadonlyMap<string, string>): Refusal | undefined => {
   for (const [name, text] of values) {
     if (name === "" || name.length > KEY_LENGTH_MAX) {
-      return invalidRequest(`The name of a config key has 1 to ${KEY_LENGTH_MAX} characters: ${shown(name)}`)
+      return invalidRequest(`A config key must have 1 to ${KEY_LENGTH_MAX} characters: ${shown(name)}`)
     }
     if (isTooLong(text)) {
-      return invalidRequest(`The value of ${shown(name)} has more than ${VALUE_BYTES_MAX} bytes.`)
+      return invalidRequest(`The value of ${shown(name)} is longer than ${VALUE_BYTES_MAX} bytes.`)
     }
   }
   return undefined

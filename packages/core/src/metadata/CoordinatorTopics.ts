@@ -1,8 +1,8 @@
 /**
- * What the coordinators' topics are made with, whoever makes them: the first client that looks for a coordinator, a tool that asks for
- * their metadata, or an operator who leaves something open.
+ * Default settings for the coordinators' internal topics. They apply however the topic is created: by the first
+ * FindCoordinator request, by a Metadata request, or by an operator who leaves some settings unspecified.
  *
- * They are compacted: by a retention like that of other topics committed offsets would be gone after a week.
+ * These topics are compacted. With the usual time-based retention, committed offsets would be deleted after a week.
  */
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import type { TopicRequest } from "./Decide.ts"
@@ -38,7 +38,7 @@ const SETTINGS: ReadonlyMap<string, (broker: BrokerConfig) => Settings> = new Ma
   ]
 ])
 
-/** The request with all that it leaves open, where it is for one of these topics. */
+/** Fills in the unspecified settings if the request is for a coordinator topic. */
 export const withCoordinatorSettings = (request: TopicRequest, broker: BrokerConfig): TopicRequest => {
   const own = SETTINGS.get(request.name)?.(broker)
   if (own === undefined) return request

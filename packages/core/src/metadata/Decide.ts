@@ -1,9 +1,9 @@
 /**
- * Judging requests that change topics and configs: a request and the current image in, the command that does it or the reason
- * against it out. Changes nothing; ids and chance are arguments.
+ * Validation of requests that change topics and configs. Each function takes a request and the current image, and
+ * returns either a command or a rejection. The functions are pure: ids and random values are arguments.
  *
- * A command decided here may meet another state when it is applied (commands in flight, other nodes): `replay` then refuses it.
- * Codes and wording follow Kafka's controller, since clients' tools show them to people.
+ * The state may change before a command is applied, because of commands in flight or other nodes. `replay` then rejects
+ * the command. Error codes and messages follow Kafka's controller, because client tools show them to users.
  */
 import { Result } from "effect"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
@@ -26,16 +26,18 @@ export type Decision<A> = Result.Result<A, Refusal>
 export const refuse = (errorCode: number, message: string): Result.Result<never, Refusal> =>
   Result.fail({ errorCode, message })
 
-/** What decisions look at beside the request. */
+/** The inputs to a decision other than the request. */
 export interface DecisionContext {
   readonly image: MetadataImage
-  /** Defaults of the deciding broker. */
+  /** The config of the deciding broker, which supplies the defaults. */
   readonly broker: BrokerConfig
-  /** Place in the ring of brokers where the new partitions begin; the image's next stream spreads topics evenly. */
+  /**
+   * The position in the ring of brokers at which placement starts. Using the image's next log id spreads topics evenly.
+   */
   readonly start: number
 }
 
-/** Most partitions that one request may make, as in Kafka. */
+/** The maximum number of partitions that one request may create, as in Kafka. */
 export const NEW_PARTITIONS_MAX = 10_000
 
 const TOPIC_NAME_LENGTH_MAX = 249
@@ -45,12 +47,12 @@ const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
   "__transaction_state",
   "__share_group_state"
 ])
-/** Logs that are not topics: their names would mislead tools. */
+/** The names of logs that are not topics. A topic with such a name would mislead tools. */
 const RESERVED_NAMES: ReadonlySet<string> = new Set(["__cluster_metadata", "__chronik_metadata"])
 
 export const isInternalTopic = (name: string): boolean => INTERNAL_TOPICS.has(name)
 
-/** Why no topic can have this name, as Kafka words it; undefined when it is legal. */
+/** Returns Kafka's error message for an invalid topic name, or undefined if the name is valid. */
 export const topicNameProblem = (name: string): string | undefined => {
   if (name === "") return "Topic name is invalid: the empty string is not allowed"
   if (name === "." || name === "..") return `Topic name is invalid: '${name}' is not allowed`
@@ -69,20 +71,23 @@ export interface Assignment {
 
 export interface TopicRequest {
   readonly name: string
-  /** Chosen once, by the caller, at random. */
+  /** A random id, chosen once by the caller. */
   readonly topicId: string
-  /** -1: the broker's default. */
+  /** -1 for the broker's default. */
   readonly numPartitions: number
-  /** -1: the broker's default. */
+  /** -1 for the broker's default. */
   readonly replicationFactor: number
-  /** Where there are fewer nodes than replicas, the topic is made all the same, and gets the rest when nodes come. */
+  /**
+   * Whether to create the topic even if there are fewer nodes than replicas. The missing replicas are added as nodes
+   * join.
+   */
   readonly mayWait?: boolean
-  /** Empty: placed by the cluster. */
+  /** Empty for automatic placement. */
   readonly assignments: ReadonlyArray<Assignment>
   readonly configs: ReadonlyArray<{ readonly name: string; readonly value: string | null }>
 }
 
-/** Checks a creation and chooses its assignments. */
+/** Validates a topic creation and chooses its replica assignments. */
 export const decideCreateTopic = (asked: TopicRequest, context: DecisionContext): Decision<CreateTopic> => {
   const { image } = context
   const request = withCoordinatorSettings(asked, context.broker)
@@ -103,8 +108,8 @@ export const decideCreateTopic = (asked: TopicRequest, context: DecisionContext)
 }
 
 /**
- * A topic that begins with fewer replicas than it is to have takes records all the same. That costs no safety later: what is acknowledged
- * by all is on a majority in any case.
+ * Caps `min.insync.replicas` so that a topic that starts with too few replicas still accepts writes. This stays safe
+ * when replicas are added, because an `acks=all` write always reaches a majority.
  */
 const reachable = (
   configs: ReadonlyMap<string, string>,
@@ -164,7 +169,7 @@ const placedPartitions = (request: TopicRequest, context: DecisionContext): Deci
   return placeNew(context, count, possible, context.start)
 }
 
-/** Brokers that may get new replicas. */
+/** Returns the brokers that may receive new replicas. */
 const placeable = (image: MetadataImage): ReadonlyArray<BrokerImage> =>
   [...image.brokers.values()].filter(({ nodeId }) => !isLeaving(image, nodeId))
 
@@ -186,7 +191,7 @@ const placeNew = (
       `The target replication factor of ${factor} cannot be reached because only ${brokers.length} broker(s) are registered.`
     )
   }
-  // Sick nodes are placed like fenced ones, unless no other node is there to lead.
+  // Treat unhealthy nodes like fenced nodes, unless no other node could lead.
   const preferred = brokers.map((broker) => ({ ...broker, fenced: !storesRecords(broker) }))
   return Result.succeed(place(brokers.some(storesRecords) ? preferred : brokers, count, factor, start))
 }
@@ -225,7 +230,10 @@ const assignedPartitions = (request: TopicRequest, image: MetadataImage): Decisi
   return checkAssignments(ordered, undefined, image)
 }
 
-/** `factor`: the replication factor that all must have; taken from the first where undefined. */
+/**
+ * Validates manual assignments. `factor` is the required replication factor; if undefined, the first assignment sets
+ * it.
+ */
 const checkAssignments = (
   assignments: ReadonlyArray<ReadonlyArray<number>>,
   factor: number | undefined,
@@ -262,9 +270,9 @@ const checkAssignments = (
 
 export interface PartitionsRequest {
   readonly topic: TopicImage
-  /** Number of partitions wanted in all. */
+  /** The desired total number of partitions. */
   readonly count: number
-  /** Null: placed by the cluster. One replica set a new partition. */
+  /** One replica list per new partition, or null for automatic placement. */
   readonly assignments: ReadonlyArray<ReadonlyArray<number>> | null
 }
 
@@ -277,7 +285,7 @@ export const decideCreatePartitions = (
   if (topic.internal) {
     return refuse(
       ErrorCode.INVALID_PARTITIONS,
-      `${topic.name} keeps its ${from} partitions: they say which group or transaction lies where, and with more of them most would be lost.`
+      `Cannot add partitions to ${topic.name}. Groups and transactions are mapped to its ${from} partitions, ` + "so most of them would be lost if that number changed."
     )
   }
   if (count === from) return refuse(ErrorCode.INVALID_PARTITIONS, `Topic already has ${from} partition(s).`)
@@ -305,8 +313,8 @@ export const decideCreatePartitions = (
 const OPS_A_COMMAND_MAX = 10_000
 
 /**
- * New epochs for the partitions whose only replica is this node and which it was elected for before it registered with its
- * current incarnation: a restarted node never leads on in an epoch from before its start.
+ * Returns elections for the partitions that have this node as their only replica and elected it before its current
+ * incarnation registered. A restarted node must never keep leading in an epoch from before its restart.
  */
 export const decideElectionsAfterRestart = (image: MetadataImage, nodeId: number): ReadonlyArray<PartitionOps> => {
   const broker = image.brokers.get(nodeId)

@@ -1,6 +1,7 @@
 /**
- * Judging changes of configuration: single keys changed (IncrementalAlterConfigs) or the whole set of a resource replaced
- * (AlterConfigs). All of one resource's changes are accepted, or none; what a resource of each type allows is `ConfigTarget`.
+ * Validation of config changes, either to individual keys (IncrementalAlterConfigs) or to a resource's whole config
+ * (AlterConfigs). The changes to one resource are accepted or rejected together. `ConfigTarget` defines what each
+ * resource type allows.
  */
 import { Result } from "effect"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
@@ -13,7 +14,7 @@ import type { MetadataImage } from "./MetadataImage.ts"
 import { changedConfigs } from "./ReplayConfigs.ts"
 import { isLeaving, STANDING_CONFIG, STANDINGS, standingCommand } from "./Standing.ts"
 
-/** Most keys that one request may name for one resource. No type of resource has nearly as many. */
+/** The maximum number of keys per resource in one request. No resource type has nearly this many. */
 export const KEYS_A_RESOURCE_MAX = 1_000
 
 interface Resource {
@@ -22,12 +23,12 @@ interface Resource {
 }
 
 export interface ConfigsRequest extends Resource {
-  /** As on the wire: operations and values are not yet checked. */
+  /** The changes as received, with operations and values not yet validated. */
   readonly changes: ReadonlyArray<{ readonly name: string; readonly op: number; readonly value: string | null }>
 }
 
 export interface ReplaceConfigsRequest extends Resource {
-  /** The whole set: a key that was set and is not named here is removed. */
+  /** The complete config. Any existing key that is not listed is removed. */
   readonly values: ReadonlyArray<{ readonly name: string; readonly value: string | null }>
 }
 
@@ -45,26 +46,29 @@ export const decideAlterConfigs = (
   )
 }
 
-/** The one config of a broker that any node changes: the broker itself may be away for ever. */
+/**
+ * Returns the requested membership, if that is what the request sets. This is the only broker config that any node may
+ * change, because the broker itself may be down for good.
+ */
 const standingAsked = ({ resourceType, resourceName, changes }: ConfigsRequest): string | undefined => {
   const [only, ...others] = changes
   if (resourceType !== ConfigResource.BROKER || !/^\d{1,9}$/.test(resourceName) || others.length > 0) return undefined
   return only?.name === STANDING_CONFIG && only.op === ConfigOp.SET ? (only.value ?? undefined) : undefined
 }
 
-/** An operator's wish. That a node is gone is found out by the controller, not ordered. */
+/** Validates an operator's membership request. Only the controller may mark a node as gone. */
 const decideStanding = (image: MetadataImage, node: number, wanted: string): Decision<AlterConfigs> => {
   const standing = STANDINGS.find((known) => known === wanted)
   if (standing === undefined || standing === "gone") {
-    return refuse(ErrorCode.INVALID_REQUEST, `A node can be member, voter, observer or leaving, not ${wanted}.`)
+    return refuse(ErrorCode.INVALID_REQUEST, `A node's membership must be member, voter, observer or leaving, but is ${wanted}.`)
   }
   if (standing === "leaving") {
     if (!image.brokers.has(node)) {
-      return refuse(ErrorCode.BROKER_ID_NOT_REGISTERED, `There is no node ${node} in this cluster.`)
+      return refuse(ErrorCode.BROKER_ID_NOT_REGISTERED, `Node ${node} is not a member of this cluster.`)
     }
     const staying = image.liveBrokers().filter(({ nodeId }) => nodeId !== node && !isLeaving(image, nodeId))
     if (staying.length === 0) {
-      return refuse(ErrorCode.INVALID_REQUEST, `Node ${node} cannot leave: no other node that lives would be left.`)
+      return refuse(ErrorCode.INVALID_REQUEST, `Node ${node} cannot leave, because no other live node would remain.`)
     }
   }
   return Result.succeed(standingCommand(node, standing))
@@ -93,7 +97,7 @@ const keysProblem = (keys: ReadonlyArray<{ readonly name: string }>): Refusal | 
   if (keys.length > KEYS_A_RESOURCE_MAX) {
     return {
       errorCode: ErrorCode.INVALID_REQUEST,
-      message: `A request may name at most ${KEYS_A_RESOURCE_MAX} keys of one resource, this one names ${keys.length}.`
+      message: `A request can contain at most ${KEYS_A_RESOURCE_MAX} keys per resource, but this one has ${keys.length}.`
     }
   }
   return new Set(keys.map(({ name }) => name)).size === keys.length
@@ -115,14 +119,14 @@ const commandOf = (target: ConfigTarget, changes: ReadonlyArray<ConfigChange>): 
     _tag: "AlterConfigs",
     resourceType: target.resourceType,
     resource: target.resource,
-    // The removal of what is not there changes nothing, whatever its name.
+    // Deleting a key that is not set has no effect, whatever its name.
     changes: changes.filter(({ name, op }) => op !== ConfigOp.DELETE || target.overrides.has(name))
   })
 }
 
 const isOperation = (op: number): op is ConfigOp => Object.values(ConfigOp).some((known) => known === op)
 
-/** Operations made definite: an APPEND or SUBTRACT on an inherited list becomes the SET of its outcome. */
+/** Validates the operations, and turns an APPEND or SUBTRACT on an inherited list into a SET of the result. */
 const definiteChanges = (
   changes: ConfigsRequest["changes"],
   target: ConfigTarget

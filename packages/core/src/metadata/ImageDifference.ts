@@ -1,7 +1,7 @@
 /**
- * What is different between two images, as one delta: for those who follow changes when a whole image takes the place of
- * another (a snapshot of the leader). Values of an image are shared between its versions only within one process, so an equal
- * topic may be told as changed; never the other way round.
+ * Computes the delta between two metadata images. Subscribers need it when a snapshot from the leader replaces the
+ * whole image. The two images share no objects that could be compared by identity, so an unchanged topic may be
+ * reported as changed. A changed topic is never missed.
  */
 import { HashMap } from "effect"
 import type { Acl } from "../security/Acl.ts"

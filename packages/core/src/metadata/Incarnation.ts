@@ -1,30 +1,45 @@
 /**
- * The number of one process lifetime of a node: how often its directory was started, and a part by chance.
+ * Incarnation numbers, which identify one process run of a node. The number combines the start count of the data
+ * directory with a random part.
  *
- * The count alone orders lives, and is not enough to tell them apart: a copy of a directory, put back after the node had started from
- * the original once more, counts to the same number. It would pass for the process that was lost, and could lead the epoch that this
- * one led, without what it had acknowledged (rules 18 and 19). With chance in it the two differ, and the second one is refused.
+ * The count orders runs, but cannot always tell them apart. If a copy of a directory is restored after the node has
+ * started once more from the original, the copy reaches the same count. It would pass for the lost process, and could
+ * lead that process's epoch without the records that it had acknowledged (rules 18 and 19). The random part makes the
+ * two numbers differ, so the second process is rejected.
  *
- * A refused process must note so in its directory and never start from it again: its next start would have a greater number.
+ * A rejected process must record the rejection in its directory and never start from it again, because its next start
+ * would have a higher number.
  */
 import { assert } from "../base/Assert.ts"
 import type { Prng } from "../base/Prng.ts"
 
 const CHANCES = 2 ** 20
 
-/** `starts`: the directory's count, on disk before this number is shown to anybody. */
+/**
+ * Creates an incarnation number. `starts` is the directory's start count, which must be on disk before the number is
+ * sent anywhere.
+ */
 export const incarnationOf = (starts: number, random: Prng): number => {
-  assert(starts >= 1 && starts < 2 ** 32, "a directory's starts are counted from 1")
+  assert(starts >= 1 && starts < 2 ** 32, "a directory's start count must be from 1 to 2^32-1")
   return starts * CHANCES + random.below(CHANCES)
 }
 
-/** Where the ids of a process's questions begin: an answer to one of the lives before it fits none of them. */
+/**
+ * Returns the first request id for a process, chosen so that a response to an earlier incarnation matches none of its
+ * requests.
+ */
 export const firstIdOf = (incarnation: number): number => (Math.floor(incarnation / CHANCES) % 2 ** 20) * 2 ** 32
 
-/** Whether two lives claim to be the same start of a directory. Smaller numbers are counts alone, as older versions wrote them. */
+/**
+ * Returns whether two incarnations have the same start count. Numbers below `CHANCES` are plain counts written by older
+ * versions.
+ */
 export const isSameStart = (a: number, b: number): boolean =>
   a === b || (a >= CHANCES && Math.floor(a / CHANCES) === Math.floor(b / CHANCES))
 
-/** Whether a process is older than one that its own directory was started as: an old copy of a disk was put back. */
+/**
+ * Returns whether the claimed incarnation is stale compared to the known one, which means that an old copy of the disk
+ * was restored.
+ */
 export const isOutdated = (claimed: number, known: number): boolean =>
   claimed !== known && (claimed < known || isSameStart(claimed, known))

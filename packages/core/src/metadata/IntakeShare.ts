@@ -1,8 +1,8 @@
 /**
- * A leader's part of a node's `follower.replication.throttled.rate`.
+ * Computes each leader's share of a node's `follower.replication.throttled.rate`.
  *
- * Leaders push, so they keep the limit: all that have a new replica on the node take equal parts. They read that from the metadata and
- * tell each other nothing; a part that one leaves unused is nobody else's.
+ * Replication is push-based, so the leaders enforce the limit. All leaders that are adding a replica to the node get an
+ * equal share. They derive it from the metadata without coordinating, so an unused share is not redistributed.
  */
 import { INTAKE_RATE, rateOf } from "../config/MoveRate.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
@@ -11,7 +11,7 @@ type Senders = ReadonlyMap<number, ReadonlySet<number>>
 
 const known = new WeakMap<MetadataImage, Senders>()
 
-/** By node: who leads the replicas that are being added to it. */
+/** Returns, for each node, the leaders of the replicas being added to it. */
 const sendersOf = (image: MetadataImage): Senders => {
   const senders = new Map<number, Set<number>>()
   for (const { partitions } of image.topics()) {
@@ -24,7 +24,7 @@ const sendersOf = (image: MetadataImage): Senders => {
   return senders
 }
 
-/** Bytes a second; undefined: no limit. */
+/** Returns one leader's share in bytes per second, or undefined if there is no limit. */
 export const intakeShare = (image: MetadataImage, node: number): number | undefined => {
   const setFor = (name: string) => image.brokerConfigs.get(name)?.get(INTAKE_RATE.name)
   const rate = rateOf(setFor(String(node)) ?? setFor(""))

@@ -1,19 +1,22 @@
 /**
- * Which commands every node of a cluster understands. A node that is older than a command cannot apply it, and stops: so a command
- * of a later release is proposed only when all have registered with a release that knows it.
+ * Tracks which metadata commands every node supports. A node stops if it meets a command that is newer than its
+ * release, so a new command is proposed only once all nodes have registered with a release that supports it.
  *
- * What a node knows is told with its registration, as an entry among its endpoints that no client is sent to: older nodes keep
- * entries whose name they do not know.
+ * A node advertises its command level in its registration, as a pseudo-endpoint that is never given to clients. This
+ * works with older nodes because they preserve endpoints with unknown names.
  */
 import type { SecurityCommand } from "./Command.ts"
 import type { EndpointImage, MetadataImage } from "./MetadataImage.ts"
 
 const LISTENER = "chronik-commands"
 
-/** A command, or a new field of a command. `JointQuorum` is `PartitionOp.pending`. */
+/** A command, or a new field of a command. `JointQuorum` stands for `PartitionOp.pending`. */
 type Gated = SecurityCommand["_tag"] | "JointQuorum" | "ResetPartition"
 
-/** Raised with each release that adds commands. The first release had no number. */
+/**
+ * The level that each command requires. Each release that adds commands raises the level. The first release advertises
+ * none.
+ */
 const LEVEL_OF: Readonly<Record<Gated, number>> = {
   CreateAcls: 1,
   DeleteAcls: 1,
@@ -31,7 +34,7 @@ export const KNOWN_COMMANDS: EndpointImage = {
   securityProtocol: "PLAINTEXT"
 }
 
-/** The nodes that would stop if this were proposed, by id. */
+/** Returns the sorted ids of the nodes that do not support the command, and would stop if it were proposed. */
 export const nodesWithout = (image: MetadataImage, { _tag }: { readonly _tag: Gated }): ReadonlyArray<number> =>
   [...image.brokers.values()]
     .filter(({ endpoints }) => {

@@ -1,6 +1,6 @@
 /**
- * What one applied command changed, for those who act on changes: partitions start and stop from it, listeners learn of
- * leaders. Topics are given as they are after the change (deleted ones as they were before it).
+ * The changes made by one applied command. Subscribers use it to start and stop partitions and to learn about new
+ * leaders. Topics are given in their state after the change; deleted topics in their state before it.
  */
 import type { Acl } from "../security/Acl.ts"
 import type { TopicImage } from "./MetadataImage.ts"
@@ -8,15 +8,17 @@ import type { TopicImage } from "./MetadataImage.ts"
 export interface MetadataDelta {
   readonly topicsCreated: ReadonlyArray<TopicImage>
   readonly topicsDeleted: ReadonlyArray<TopicImage>
-  /** `from`: the first new partition. */
+  /** `from` is the first new partition. */
   readonly partitionsAdded: ReadonlyArray<{ readonly topic: TopicImage; readonly from: number }>
-  /** Leader, epoch, replicas or in-sync set moved. */
+  /** Partitions whose leader, epoch, replicas or in-sync set changed. */
   readonly partitionsChanged: ReadonlyArray<{ readonly topic: TopicImage; readonly partition: number }>
   readonly topicConfigsChanged: ReadonlyArray<TopicImage>
   readonly brokersChanged: boolean
-  /** Some broker's, or those of all brokers: what topics and groups inherit may be different now. */
+  /**
+   * Whether a per-broker or cluster-wide config changed, which may change the values that topics and groups inherit.
+   */
   readonly brokerConfigsChanged: boolean
-  /** Ids of the groups whose configs changed; the groups need not exist. */
+  /** The ids of the groups whose configs changed. The groups need not exist. */
   readonly groupConfigsChanged: ReadonlyArray<string>
   readonly clientQuotasChanged: boolean
   readonly aclsAdded: ReadonlyArray<Acl>

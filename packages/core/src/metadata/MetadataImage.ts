@@ -1,10 +1,10 @@
 /**
- * Everything the cluster knows about itself at one point of the metadata log: topics with their assignments, brokers,
- * configuration changed at run time, id counters. Immutable: `replay` makes the next image, which shares what did not change
- * (persistent maps), so that readers keep a consistent view for as long as they hold one.
+ * The metadata image: the cluster's state at one offset of the metadata log. It holds topics and their assignments,
+ * brokers, dynamic configs and id counters. An image is immutable. `replay` creates the next image, which shares
+ * unchanged data through persistent maps, so a reader has a consistent view for as long as it holds an image.
  *
- * It deliberately holds nothing that a partition's own log tells (offsets, high watermark) and nothing that is true for one
- * node only (who is connected). Two images of the same log prefix encode to the same bytes (`Snapshot`).
+ * By design, the image has no state that comes from a partition's own log (offsets, high watermark), and no state that
+ * is local to one node (connections). Two images of the same log prefix encode to the same bytes (`Snapshot`).
  */
 import { HashMap, Option } from "effect"
 import type { Acl } from "../security/Acl.ts"
@@ -14,57 +14,61 @@ import type { Move } from "./Move.ts"
 
 export interface PartitionImage {
   readonly partition: number
-  /** The WAL stream of this partition's frames: given by `replay`, never used for another partition again. */
+  /** The log id of this partition's WAL records. It is assigned by `replay` and never reused. */
   readonly stream: number
-  /** The replica set in order of preference. Counted replicas and those being added. */
+  /** The replica set in order of preference, including learners. */
   readonly replicas: ReadonlyArray<number>
   /**
-   * Directory id of each replica, parallel to `replicas`: a wiped disk is another replica (rule 18).
+   * The directory id of each replica, parallel to `replicas`. A wiped disk is a different replica (rule 18).
    *
-   * **Shape** what the node had registered when the replica was made; "" when it had not registered, until it does.
-   * **Gotchas** a counted replica keeps its directory for ever, a learner follows its node to another one.
+   * **Shape** The id that the node had registered when the replica was created, or "" until the node first registers.
+   * **Gotchas** A counted replica keeps its directory id forever. A learner follows its node to a new directory.
    */
   readonly directories: ReadonlyArray<string>
-  /** Informs clients and `min.insync.replicas`; never the safety of a commit. */
+  /** The in-sync set, used for clients and `min.insync.replicas`. The safety of a commit never depends on it. */
   readonly isr: ReadonlyArray<number>
-  /** -1: offline. */
+  /** -1 if the partition is offline. */
   readonly leader: number
   readonly leaderEpoch: number
-  /** The leader of `leaderEpoch` was elected without a quorum: records may have been lost (rule 21). */
+  /** Whether the leader of `leaderEpoch` was elected without a quorum, so that records may have been lost (rule 21). */
   readonly unclean: boolean
-  /** Raised by each change of the counted replicas, by each new learner, and by each change of `move.pending`. */
+  /** Incremented when the counted replicas change, when a learner is added, and when `move.pending` changes. */
   readonly configVersion: number
-  /** Learners: they get the log and count for nothing. */
+  /** The learners: replicas that receive the log but do not count toward any quorum. */
   readonly adding: ReadonlyArray<number>
   /**
-   * End offset of the command that added each learner, parallel to `adding`: a log that began earlier is of a former life. A node that
-   * reads a snapshot has no other way to know. 0 where the snapshot of an earlier release did not say.
+   * The end offset of the command that added each learner, parallel to `adding`. A local log that was created earlier
+   * belongs to a previous assignment of the replica, which a node that loads a snapshot cannot detect otherwise. 0 if
+   * the snapshot came from a release that did not record it.
    */
   readonly addedAt: ReadonlyArray<number>
-  /** Counted replicas that `target` lacks: for those who show a reassignment under way. */
+  /** The counted replicas that are not in `target`. Used to display a reassignment in progress. */
   readonly removing: ReadonlyArray<number>
-  /** The set that a reassignment is on its way to, in order of preference; empty when there is none. */
+  /** The target replica set of a reassignment, in order of preference. Empty if there is no reassignment. */
   readonly target: ReadonlyArray<number>
   /** Present only while `target` is not empty. */
   readonly move?: Move | undefined
-  /** End offset of the command that elected this leader: a restarted node leads only what was elected after it registered. */
+  /**
+   * The end offset of the command that elected this leader. A restarted node may lead only if it was elected after it
+   * registered.
+   */
   readonly electedAt: number
 }
 
 export interface TopicImage {
   readonly name: string
-  /** Kafka's text form; a topic deleted and made again has another one. */
+  /** The topic id in Kafka's text form. A topic that is deleted and recreated gets a new id. */
   readonly topicId: string
-  /** Kafka's own topics: shown as internal, closed to ordinary producers. */
+  /** Whether this is one of Kafka's internal topics, which ordinary producers cannot write to. */
   readonly internal: boolean
-  /** By partition number, dense from 0. */
+  /** Indexed by partition number, without gaps. */
   readonly partitions: ReadonlyArray<PartitionImage>
-  /** Only what was set for this topic. */
+  /** Only the configs that were set explicitly for this topic. */
   readonly configs: ReadonlyMap<string, string>
 }
 
 export interface EndpointImage {
-  /** Listener name, `PLAINTEXT` for the only one of a default node. */
+  /** The listener name. A node with default settings has one listener, `PLAINTEXT`. */
   readonly listener: string
   readonly host: string
   readonly port: number
@@ -73,19 +77,19 @@ export interface EndpointImage {
 
 export interface BrokerImage {
   readonly nodeId: number
-  /** Greater at each start of the node. */
+  /** Increases with each start of the node. */
   readonly incarnation: number
-  /** Made when the data directory was formatted: a wiped disk is another replica. */
+  /** Generated when the data directory is formatted, so a wiped disk is a different replica. */
   readonly directoryId: string
   readonly endpoints: ReadonlyArray<EndpointImage>
   readonly rack: string | null
-  /** A fenced broker is known but gets no leadership, and clients are not sent to it. */
+  /** Whether the broker is fenced: still registered, but not eligible to lead and not advertised to clients. */
   readonly fenced: boolean
-  /** End offset of the first registration of this incarnation (rule 19). */
+  /** The end offset of this incarnation's first registration (rule 19). */
   readonly registeredAt: number
 }
 
-/** What remains of an applied command that carried an id, so that a retry of it is answered and not applied again. */
+/** The stored result of an applied command that had an id. A retry gets this result and is not applied again. */
 export interface AppliedCommand {
   readonly endOffset: number
   readonly result: CommandResult
@@ -93,47 +97,50 @@ export interface AppliedCommand {
 
 export type CommandResult =
   | { readonly _tag: "Applied" }
-  /** Refused when its turn came: the state had moved on since it was decided. Nothing changed. */
+  /** The command was rejected when applied, because the state had changed since it was decided. It had no effect. */
   | { readonly _tag: "Rejected"; readonly errorCode: number; readonly message: string }
   | { readonly _tag: "ProducerIds"; readonly first: number; readonly count: number }
-  /** Partition changes whose expected epoch or config version was no longer current; the others apply. */
+  /**
+   * `refused` lists the partition changes whose expected epoch or config version was stale. The other changes were
+   * applied.
+   */
   | {
       readonly _tag: "PartitionsChanged"
       readonly refused: ReadonlyArray<readonly [topicId: string, partition: number]>
     }
 
-/** The fields of an image; every collection is a persistent map. */
+/** The fields of an image. The collections are immutable and shared between images. */
 export interface MetadataFields {
-  /** End offset: every entry of the metadata log below it is in this image. */
+  /** The end offset: the image includes every metadata log entry below it. */
   readonly offset: number
   readonly clusterId: string
   readonly topicsByName: HashMap.HashMap<string, TopicImage>
   readonly topicsById: HashMap.HashMap<string, TopicImage>
-  /** Topic names with `.` written as `_`: Kafka's metric names make those two collide. */
+  /** Topic names with `.` replaced by `_`, because those two characters collide in Kafka's metric names. */
   readonly foldedNames: HashMap.HashMap<string, string>
-  /** Few, and read by each Metadata request: a plain map, copied on change. */
+  /** A plain map that is copied on change, because brokers are few and every Metadata request reads them. */
   readonly brokers: ReadonlyMap<number, BrokerImage>
-  /** By broker id as text; "" holds the cluster-wide defaults. */
+  /** Keyed by broker id as text. The key "" holds the cluster-wide defaults. */
   readonly brokerConfigs: ReadonlyMap<string, ReadonlyMap<string, string>>
-  /** By group id: only what was set for the group, which need not exist. */
+  /** The explicitly set configs, keyed by group id. The group need not exist. */
   readonly groupConfigs: HashMap.HashMap<string, ReadonlyMap<string, string>>
-  /** By name of the subscription. */
+  /** Keyed by subscription name. */
   readonly clientMetrics: HashMap.HashMap<string, ReadonlyMap<string, string>>
-  /** By `entityKey`. */
+  /** Keyed by `entityKey`. */
   readonly clientQuotas: HashMap.HashMap<string, ClientQuota>
-  /** By `aclKey`. */
+  /** Keyed by `aclKey`. */
   readonly acls: HashMap.HashMap<string, Acl>
-  /** By user; never empty. */
+  /** Keyed by user name. Every user has at least one credential. */
   readonly scramUsers: HashMap.HashMap<string, ReadonlyMap<ScramMechanism, ScramCredential>>
-  /** By id. */
+  /** Keyed by token id. */
   readonly delegationTokens: HashMap.HashMap<string, DelegationToken>
   readonly features: ReadonlyMap<string, number>
   readonly nextProducerId: number
   readonly nextStream: number
   readonly commands: HashMap.HashMap<string, AppliedCommand>
-  /** Ids of `commands` by the end offset of their command, for expiry. */
+  /** The keys of `commands`, indexed by each command's end offset, for expiry. */
   readonly commandIds: HashMap.HashMap<number, string>
-  /** No id in `commandIds` lies below this end offset. */
+  /** A lower bound on the end offsets in `commandIds`. */
   readonly firstCommand: number
 }
 
@@ -144,7 +151,7 @@ export class MetadataImage {
     this.fields = fields
   }
 
-  /** End offset: every entry of the metadata log below it has been applied. */
+  /** The end offset: every metadata log entry below it has been applied. */
   get offset(): number {
     return this.fields.offset
   }
@@ -196,18 +203,18 @@ export class MetadataImage {
     return Option.getOrUndefined(HashMap.get(this.fields.topicsById, topicId))
   }
 
-  /** In no particular order. */
+  /** Returns all topics, in no particular order. */
   topics(): Iterable<TopicImage> {
     return HashMap.values(this.fields.topicsByName)
   }
 
-  /** The existing topic whose name differs from `name` in `.` and `_` only. */
+  /** Returns an existing topic name that differs from `name` only in `.` versus `_`. */
   collidingTopic(name: string): string | undefined {
     const found = Option.getOrUndefined(HashMap.get(this.fields.foldedNames, foldedName(name)))
     return found === name ? undefined : found
   }
 
-  /** What was set for this group; undefined where nothing was. */
+  /** Returns the configs set for this group, or undefined if there are none. */
   groupConfig(groupId: string): ReadonlyMap<string, string> | undefined {
     return Option.getOrUndefined(HashMap.get(this.fields.groupConfigs, groupId))
   }
@@ -220,12 +227,12 @@ export class MetadataImage {
     return Option.getOrUndefined(HashMap.get(this.fields.delegationTokens, tokenId))
   }
 
-  /** The result of the command with this id, if it has been applied lately. */
+  /** Returns the result of the command with this id, if it was applied recently. */
   appliedCommand(commandId: string): AppliedCommand | undefined {
     return Option.getOrUndefined(HashMap.get(this.fields.commands, commandId))
   }
 
-  /** Brokers that may lead and that clients may be sent to, by id. */
+  /** Returns the unfenced brokers, sorted by id. Only these may lead and be advertised to clients. */
   liveBrokers(): ReadonlyArray<BrokerImage> {
     return [...this.fields.brokers.values()].filter((broker) => !broker.fenced).sort((a, b) => a.nodeId - b.nodeId)
   }
@@ -237,7 +244,7 @@ export class MetadataImage {
 
 export const foldedName = (name: string): string => name.replaceAll(".", "_")
 
-/** The image of an empty log. Stream 0 is the metadata log's own. */
+/** Returns the image of an empty log. Log id 0 is reserved for the metadata log. */
 export const emptyImage = (clusterId: string): MetadataImage =>
   new MetadataImage({
     offset: 0,

@@ -1,34 +1,46 @@
 /**
- * What the image remembers about a reassignment besides its target. A new controller needs all of it, so none of it may be
- * volatile.
+ * The state of a reassignment that the image stores in addition to its target. A new controller needs all of it, so
+ * none of it can be volatile.
  */
 import type { PartitionOp } from "./Command.ts"
 import type { PartitionImage } from "./MetadataImage.ts"
 
-/** The value of `pending` while no change of the counted replicas is announced. */
+/** The value of `pending` when no change to the counted replicas is announced. */
 export const NO_NODE = -1
 
 export interface Move {
-  /** The replicas before the reassignment, in order. Empty if an earlier release wrote the snapshot in the middle of it. */
+  /**
+   * The replicas before the reassignment, in order. Empty if an earlier release wrote a snapshot during the
+   * reassignment.
+   */
   readonly original: ReadonlyArray<number>
   /**
-   * The counted replica that is removed next, or the learner that is counted next. The leader commits by a joint quorum: a record
-   * also needs a majority of the set that results from this change (rule 36).
+   * The counted replica to be removed next, or the learner to be counted next. While it is set, the leader commits with
+   * a joint quorum: a record also needs a majority of the set that results from this change (rule 36).
    */
   readonly pending: number
-  /** A majority of the counted replicas holds every committed record, and no leader can commit without such a majority. */
+  /**
+   * Whether a majority of the counted replicas has every committed record, and no leader can commit without such a
+   * majority.
+   */
   readonly settled: boolean
 }
 
 export const pendingOf = ({ move }: PartitionImage): number => move?.pending ?? NO_NODE
 
-/** A reassignment finishes only when its last set is settled. */
+/**
+ * Returns whether the current replica set is confirmed (`Move.settled`). A reassignment finishes only once its final
+ * set is confirmed.
+ */
 export const isSettled = ({ move, target }: PartitionImage): boolean => move?.settled ?? target.length === 0
 
-/** Empty if no reassignment is in progress, or if its original replicas are unknown. */
+/** Returns the replicas before the reassignment. Empty if none is in progress, or if they are unknown. */
 export const originalOf = ({ move }: PartitionImage): ReadonlyArray<number> => move?.original ?? []
 
-/** The state after `op`. `changed`: the node that `op` counts or removes from the counted replicas, if any. */
+/**
+ * Returns the reassignment state after `op`. `changed` is the node that `op` adds to or removes from the counted
+ * replicas, if any.
+ */
 export const moveAfter = (before: PartitionImage, op: PartitionOp, changed: number | undefined): Move | undefined => {
   if ((op.target ?? before.target).length === 0) return undefined
   const original = before.target.length === 0 ? before.replicas : originalOf(before)

@@ -1,9 +1,9 @@
-/** What applying one command does, as the modules of `replay` hand it to each other. */
+/** The outcome of applying one command, as passed between the modules of `replay`. */
 import { EMPTY_DELTA, type MetadataDelta } from "./MetadataDelta.ts"
 import type { CommandResult, MetadataFields } from "./MetadataImage.ts"
 
 export interface Outcome {
-  /** The fields that change. */
+  /** The image fields that change. */
   readonly fields: Partial<MetadataFields>
   readonly delta: MetadataDelta
   readonly result: CommandResult

@@ -1,8 +1,8 @@
 /**
- * Resetting a partition whose replicas are all lost. One node becomes its only replica and leads a new, unclean epoch with an empty
- * log. An ordinary reassignment then restores the other replicas.
+ * Resetting a partition whose replicas are all lost. One node becomes its only replica and leads a new, unclean epoch
+ * with an empty log. An ordinary reassignment then restores the other replicas.
  *
- * `replay` checks the conditions again, so a replica that returns between the decision and the command is never discarded.
+ * `replay` checks the conditions again, so a replica that returns before the command is applied is never discarded.
  */
 import { Result } from "effect"
 import { ErrorCode } from "../model/ErrorCode.ts"
@@ -21,7 +21,7 @@ import { isLeaving } from "./Standing.ts"
 
 export interface ResetPlan {
   readonly command: ResetPartition
-  /** What is lost and what happens next, for the operator. */
+  /** A message for the operator that explains the data loss and what happens next. */
   readonly description: string
 }
 
@@ -30,19 +30,25 @@ const isRemoved = (image: MetadataImage, node: number): boolean => {
   return broker === undefined || (broker.fenced && isLeaving(image, node))
 }
 
-/** A node that has registered with a new disk cannot register with its old one again (rule 18). */
+/**
+ * Returns whether the replica is lost for good. A node that has registered with a new disk cannot register with its old
+ * disk again (rule 18).
+ */
 const isLost = (image: MetadataImage, { node, directoryId }: ReplicaId): boolean =>
   isRemoved(image, node) || image.brokers.get(node)!.directoryId !== directoryId
 
-/** A learner on a running node holds a prefix of the lost log, which is better than nothing. */
+/** Finds a learner on a running node. It has a prefix of the lost log, which is better than nothing. */
 const survivingLearner = (image: MetadataImage, partition: PartitionImage): ReplicaId | undefined =>
   learners(partition).find((learner) => isLive(image.brokers, learner))
 
-/** The metadata does not say whether a replica has stopped, and no election chooses a stopped one. */
+/**
+ * A hint for the operator. The metadata does not show whether a replica has stopped, and a stopped replica is never
+ * elected.
+ */
 const ELECTION_HINT =
   ' If "cluster status" reports replica-failed for it, repair it first (docs/operations.md, "A damaged replica"). To elect a replica that has not failed, set unclean.leader.election.enable=true.'
 
-/** Why the partition must not be reset: a replica may still have records. */
+/** Returns the reason why the partition must not be reset, if a replica may still have records. */
 const obstacle = (image: MetadataImage, partition: PartitionImage): string | undefined => {
   const awaited = learners(partition).filter((learner) => !isLive(image.brokers, learner))
   const holder = [...countedReplicas(partition), ...awaited].find((replica) => !isLost(image, replica))
@@ -55,7 +61,7 @@ const obstacle = (image: MetadataImage, partition: PartitionImage): string | und
   return `Node ${node} is running and has a replica, so the partition is not lost.${hint}`
 }
 
-/** The replicas that the partition has, or is moving to. */
+/** Returns the reassignment target if there is one, or else the current replicas. */
 const wantedOf = ({ replicas, target }: PartitionImage): ReadonlyArray<number> =>
   target.length > 0 ? target : replicas
 
@@ -66,10 +72,11 @@ export const decideReset = (
 ): Decision<ResetPlan> => {
   const problem = obstacle(image, partition)
   if (problem !== undefined) return refuse(ErrorCode.ELECTION_NOT_NEEDED, problem)
-  // A dead node cannot be removed before this partition is reset, so its release must not block the reset.
+  // Ignore the release of a node that is down and being removed: its removal cannot finish until this partition is
+  // reset.
   const old = nodesWithout(image, { _tag: "ResetPartition" }).filter((node) => !isRemoved(image, node))
   if (old.length > 0) {
-    return refuse(ErrorCode.UNSUPPORTED_VERSION, `Upgrade these nodes first, which cannot reset a partition: ${old}.`)
+    return refuse(ErrorCode.UNSUPPORTED_VERSION, `These nodes do not support resetting a partition and must be upgraded first: ${old}.`)
   }
   const usable = image
     .liveBrokers()
@@ -81,7 +88,7 @@ export const decideReset = (
   if (node === undefined) {
     return refuse(
       ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
-      "No healthy node can take the partition. Start or repair a node."
+      "No healthy node can host the partition. Start or repair a node."
     )
   }
   const causes = countedReplicas(partition).map((lost) =>

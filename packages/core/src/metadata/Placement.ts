@@ -1,14 +1,16 @@
 /**
- * Which nodes hold the replicas of a new partition: one pure function over the registered brokers, used wherever partitions are made.
+ * Replica placement for new partitions, as a pure function of the registered brokers.
  *
- * Round-robin: partition p's leader is the p-th live broker from the start, its followers are the next ones in the ring, so three
- * partitions on three nodes become [1,2,3], [2,3,1], [3,1,2]. Where racks are set, the ring alternates between racks and a
- * partition takes one broker of each rack before it takes a second of any. With each lap of the ring another of the followers comes first:
- * that one leads when the leader dies, and no single neighbour inherits all.
+ * Placement is round-robin. The leader of partition p is the p-th live broker from the start position, and its
+ * followers are the next brokers in the ring, so three partitions on three nodes get [1,2,3], [2,3,1], [3,1,2]. If
+ * racks are configured, the ring alternates between racks, and a partition uses every rack once before it uses any rack
+ * twice. Each lap of the ring rotates the followers. The first follower takes over when the leader fails, so rotating
+ * prevents one neighbor from inheriting all of a node's partitions.
  *
- * Fenced brokers get replicas, too, when there are not enough others: a node that is away for a minute keeps nobody from making a
- * topic. Such a replica is counted from the first, and has an empty log when its node comes back, like any that has heard nothing yet.
- * So a majority is placed on live brokers before anything else: without one the partition could commit nothing.
+ * Fenced brokers also get replicas if there are not enough live brokers, so a brief outage does not block topic
+ * creation. Such a replica is counted from the start, and has an empty log when its node returns, like any replica that
+ * has received nothing yet. A majority is therefore placed on live brokers first, because the partition could not
+ * commit otherwise.
  */
 import { assert } from "../base/Assert.ts"
 import type { NewPartition } from "./Command.ts"
@@ -21,10 +23,10 @@ export interface PlacedBroker {
 }
 
 /**
- * `count` new partitions, each with its leader first.
+ * Places `count` new partitions, each with its leader first.
  *
- * `start`: place in the ring of the first partition's leader. Must not ask for more replicas than there are brokers, and needs a
- * live one.
+ * `start` is the ring position of the first partition's leader. There must be at least `replicationFactor` brokers, and
+ * at least one must be live.
  */
 export const place = (
   brokers: ReadonlyArray<PlacedBroker>,
@@ -35,7 +37,7 @@ export const place = (
   assert(replicationFactor >= 1 && replicationFactor <= brokers.length, "placement needs a broker for each replica")
   const ring = ringOf(brokers)
   const live = ring.filter(isLive)
-  assert(live.length > 0, "placement needs a live broker, which leads")
+  assert(live.length > 0, "placement needs a live broker as the leader")
   return Array.from({ length: count }, (_, p) => {
     const lap = Math.floor((start + p) / live.length)
     const chosen = inTurn(replicasFrom(ring, live[(start + p) % live.length]!, replicationFactor), lap)
@@ -46,17 +48,19 @@ export const place = (
 
 const isLive = ({ fenced }: PlacedBroker): boolean => fenced !== true
 
-/** Fenced ones stay behind the live majority. */
+/**
+ * Rotates the followers by `lap`. Skips the rotation if any replica is fenced, so that the live majority stays first.
+ */
 const inTurn = (replicas: ReadonlyArray<PlacedBroker>, lap: number): ReadonlyArray<PlacedBroker> =>
   replicas.every(isLive)
     ? replicas.map((replica, i) => (i === 0 ? replica : replicas[1 + ((i - 1 + lap) % (replicas.length - 1))]!))
     : replicas
 
 /**
- * The broker that best takes the place of a lost replica beside those that stay: of a rack that they lack, if there is one.
- * Undefined when every broker holds one already.
+ * Chooses the broker to replace a lost replica, preferring a rack that the remaining replicas do not cover. Returns
+ * undefined if every broker already has a replica.
  *
- * `start`: place in the ring where the search begins, so that many replacements spread over the ring.
+ * `start` is the ring position at which the search starts, so that many replacements spread around the ring.
  */
 export const placeReplacement = (
   brokers: ReadonlyArray<PlacedBroker>,
@@ -70,7 +74,10 @@ export const placeReplacement = (
   return (order.find((broker) => !racks.has(rackOf(broker))) ?? order[0])?.nodeId
 }
 
-/** Brokers by id, or interleaved by rack: a1 b1 c1 a2 b2 c2. Brokers without a rack count as a rack each. */
+/**
+ * Orders the brokers by id, or interleaves them by rack: a1 b1 c1 a2 b2 c2. A broker without a rack counts as its own
+ * rack.
+ */
 const ringOf = (brokers: ReadonlyArray<PlacedBroker>): ReadonlyArray<PlacedBroker> => {
   const byId = [...brokers].sort((a, b) => a.nodeId - b.nodeId)
   if (byId.every((broker) => broker.rack === null)) return byId
@@ -92,7 +99,7 @@ const ringOf = (brokers: ReadonlyArray<PlacedBroker>): ReadonlyArray<PlacedBroke
 
 const rackOf = (broker: PlacedBroker): string => (broker.rack === null ? `\u0000${broker.nodeId}` : broker.rack)
 
-/** The leader, more live ones up to a majority, then the rest. */
+/** Chooses the replicas: the leader, then live brokers up to a majority, then the rest. */
 const replicasFrom = (
   ring: ReadonlyArray<PlacedBroker>,
   leader: PlacedBroker,
@@ -103,13 +110,16 @@ const replicasFrom = (
   const majority = majorityOf(replicationFactor)
   while (chosen.length < replicationFactor) {
     const next = nextAfter(ring, at, chosen, chosen.length < majority) ?? nextAfter(ring, at, chosen, false)
-    assert(next !== undefined, "there is a broker for each replica")
+    assert(next !== undefined, "there must be a broker for each replica")
     chosen.push(next)
   }
   return chosen
 }
 
-/** Of the rack that has given fewest, a live one if it has any: so racks fill evenly. The first in the ring where several fit. */
+/**
+ * Chooses the next broker from the least used rack, so that racks fill evenly. Ties go to a live broker, then to the
+ * first in the ring.
+ */
 const nextAfter = (
   ring: ReadonlyArray<PlacedBroker>,
   at: number,

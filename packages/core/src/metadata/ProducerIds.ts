@@ -1,19 +1,20 @@
 /**
- * Where the producer ids of a cluster begin.
+ * The starting point of a cluster's producer ids.
  *
- * A producer keeps its id while brokers come and go. When a broker begins anew at an address, as those of tests, laptops and
- * containers without a volume do, producers of the old one go on writing to the new one. Did both count from 0, an id would
- * belong to two producers there, and records of the one would be taken for retries of the other: acknowledged and gone.
+ * A producer keeps its id while brokers come and go. If a broker is reset at the same address, as in tests, on laptops
+ * and in containers without a volume, the old broker's producers keep writing to the new broker. If both clusters
+ * counted from 0, two producers would share an id, and the records of one would be mistaken for retries of the other:
+ * acknowledged but lost.
  *
- * Deliberately not part of the metadata image: the image counts, this is added where ids are handed out, so that clusters
- * which counted from 0 go on without a migration and never meet their older ids.
+ * By design, the starting point is not in the metadata image. The image counts from 0, and the starting point is added
+ * when ids are handed out. Existing clusters therefore need no migration and never reuse their older ids.
  */
 import { xxHash32 } from "../base/XxHash32.ts"
 
-/** Ids of a cluster before it could reach into those of another one. */
+/** The number of ids that a cluster can issue before it could overlap another cluster's range. */
 const IDS = 2 ** 20
 
-/** One of 2^31 places, chosen by the cluster's random id; the largest id stays far below 2^53. */
+/** Returns one of 2^31 starting points, derived from the cluster's random id. The largest id stays far below 2^53. */
 export const firstProducerId = (clusterId: string): number => {
   const bytes = new TextEncoder().encode(clusterId)
   return (xxHash32(bytes, 0, bytes.length) >>> 1) * IDS

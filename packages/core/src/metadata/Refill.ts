@@ -1,8 +1,9 @@
 /**
- * Whether the cluster can refill a node whose data directory is damaged, and when it has.
+ * Rebuilding a node whose data directory is corrupt: decides whether the cluster can re-replicate the node's data, and
+ * when that is complete.
  *
- * The node gives up all of its replicas at once. That loses nothing only if every other counted replica of each of its partitions is
- * healthy: a committed record may be on this node and on any one of them.
+ * The node discards all of its replicas at once. That is lossless only if, for each of its partitions, every other
+ * counted replica is healthy: a committed record may exist only on this node and any one of the others.
  */
 import type { ReplicaId } from "../replication/Frame.ts"
 import type { MetadataImage, PartitionImage } from "./MetadataImage.ts"
@@ -10,21 +11,21 @@ import { countedReplicas, isLive } from "./Replicas.ts"
 import { isSick } from "./SickNodes.ts"
 
 export interface Obstacle {
-  /** Complete sentences: what is in the way, and what to do. */
+  /** Complete sentences that describe the obstacle and what to do. */
   readonly reason: string
-  /** Waiting does not help. */
+  /** Whether the obstacle is permanent, so that waiting does not help. */
   readonly isFinal: boolean
 }
 
 export interface RefillPlan {
   readonly obstacle: Obstacle | null
-  /** Of the partitions that have a replica on the node. */
+  /** The log ids of the partitions that have a replica on the node. */
   readonly streams: ReadonlyArray<number>
-  /** The nodes with their other replicas. Only each of them knows whether its own have failed. */
+  /** The nodes that host the other replicas. Only each of those nodes knows whether its own replicas have failed. */
   readonly sources: ReadonlyArray<number>
 }
 
-/** `hasFailed`: of the replicas of the node that makes the plan. */
+/** Plans the rebuild of a node. `hasFailed` reports failures only for replicas on the node that runs this function. */
 export const planRefill = (
   image: MetadataImage,
   { node, directoryId }: ReplicaId,
@@ -35,10 +36,10 @@ export const planRefill = (
   const sources = new Set<number>()
   const refuse = (reason: string, isFinal: boolean) => ({ obstacle: { reason, isFinal }, streams: [], sources: [] })
   if (brokers.get(node)?.directoryId !== directoryId) {
-    return refuse(`The cluster does not know this directory as that of node ${node}. Check --data-dir.`, true)
+    return refuse(`This directory is not the one that node ${node} registered with the cluster. Check --data-dir.`, true)
   }
   let reason = isLive(brokers, { node, directoryId })
-    ? `The controller still takes node ${node} for running. Stop any other process with this node ID.`
+    ? `The controller still considers node ${node} to be running. Stop any other process with this node ID.`
     : undefined
   for (const { name, partitions } of image.topics()) {
     for (const placed of partitions) {
@@ -63,10 +64,16 @@ export const planRefill = (
   return reason === undefined ? { obstacle: null, streams, sources: [...sources] } : refuse(reason, false)
 }
 
-/** `source-lost`: since the plan was made, a partition has gone on without records that the old files may hold. */
+/**
+ * `source-lost` means that a partition had an unclean election since the plan was made, so it may lack records that the
+ * old files still have.
+ */
 export type RefillState = "copying" | "whole" | "source-lost"
 
-/** `self`: the node with its new directory. `since`: end offset of the metadata from which the plan was made. */
+/**
+ * Returns the progress of a rebuild. `self` is the node with its new directory, and `since` is the metadata end offset
+ * at the time of the plan.
+ */
 export const refillState = (
   image: MetadataImage,
   self: ReplicaId,
@@ -84,7 +91,7 @@ export const refillState = (
   return state
 }
 
-/** The new copy is counted, or the partition has settled on other nodes. */
+/** Returns whether the new copy is counted, or the partition has finished moving to other nodes. */
 const isWhole = (placed: PartitionImage, { node, directoryId }: ReplicaId): boolean =>
   placed.replicas.includes(node)
     ? countedReplicas(placed).some((one) => one.node === node && one.directoryId === directoryId)

@@ -1,12 +1,14 @@
 /**
- * Applying a command: image and entry in, next image and what changed out. Total and deterministic: every node that applies
- * the same entries has the same image, whatever its configuration, clock or version of `decide`.
+ * Metadata replay: applies a command to an image, and returns the next image and what changed. It is total and
+ * deterministic: all nodes that apply the same entries get the same image, whatever their configuration, clock or
+ * version of `decide`.
  *
- * Proposals are decided against an image that may be behind those still in flight, so a command is checked again here
- * against what it depends on (the name is free, the epoch is current); one that no longer fits changes nothing and its result
- * says `Rejected`. Nodes are applied in `ReplayNodes`, partitions in `ReplayPartitions`, configs and quotas in `ReplayConfigs`,
- * ACLs and credentials in `ReplaySecurity`.
- * What `decide` alone can judge (limits, config values) is not looked at again.
+ * A command is decided against an image that may not include commands still in flight, so its preconditions are checked
+ * again here (the name is free, the epoch is current). If they fail, the command has no effect and its result is
+ * `Rejected`. Checks that only `decide` can make (limits, config values) are not repeated.
+ *
+ * `ReplayNodes` handles nodes, `ReplayPartitions` partitions, `ReplayConfigs` configs and quotas, and `ReplaySecurity`
+ * ACLs and credentials.
  */
 import { HashMap } from "effect"
 import { assert, unreachable } from "../base/Assert.ts"
@@ -33,7 +35,10 @@ import {
   removeDelegationTokens
 } from "./ReplaySecurity.ts"
 
-/** How many log entries an applied command's id is remembered: far more than any forward can be behind. */
+/**
+ * The number of log entries for which an applied command's id is remembered. This is far longer than a forwarded
+ * command can be delayed.
+ */
 export const COMMAND_ID_WINDOW = 65_536
 
 export interface Replayed {
@@ -45,10 +50,10 @@ export interface Replayed {
 /**
  * Applies the entry at `index`.
  *
- * **Gotchas** `index` may leave a gap (entries of the log's own, such as the first of a term, carry no command), never go back.
+ * **Gotchas** `index` must increase, but may skip entries that carry no command, such as the first entry of a term.
  */
 export const replay = (image: MetadataImage, command: Command, index: number): Replayed => {
-  assert(index >= image.offset, `metadata entry ${index} was applied before: the image is at ${image.offset}`)
+  assert(index >= image.offset, `metadata entry ${index} was already applied: the image is at ${image.offset}`)
   const endOffset = index + 1
   const id = command.commandId ?? null
   const before = id === null ? undefined : image.appliedCommand(id)
@@ -117,7 +122,7 @@ const createTopic = (image: MetadataImage, command: CreateTopic, endOffset: numb
   if (image.topic(command.name) !== undefined) {
     return rejected(ErrorCode.TOPIC_ALREADY_EXISTS, `Topic '${command.name}' already exists.`)
   }
-  // Ids are random, but a proposal repeated without a command id would bring its own again.
+  // Topic ids are random, but a proposal that is retried without a command id carries the same topic id again.
   const sameId = image.topicById(command.topicId)
   if (sameId !== undefined) {
     return rejected(ErrorCode.TOPIC_ALREADY_EXISTS, `The topic id ${command.topicId} belongs to '${sameId.name}'.`)

@@ -1,6 +1,6 @@
 /**
- * Applying changes of configuration and of client quotas. Part of `replay`: total, deterministic, nothing is judged again but
- * whether the topic is still there.
+ * Replay of config and client quota changes. Like the rest of `replay`, it is total and deterministic. It rechecks only
+ * that the topic still exists.
  */
 import { HashMap, Option } from "effect"
 import { listElements } from "../config/ConfigDefinition.ts"
@@ -62,7 +62,7 @@ const alterBroker = (image: MetadataImage, command: AlterConfigs): Outcome => {
 
 type Named = HashMap.HashMap<string, ReadonlyMap<string, string>>
 
-/** A resource without values is gone. */
+/** Applies the changes to a named resource, and removes the resource if it has no values left. */
 const alterNamed = (all: Named, { resource, changes }: AlterConfigs): Named => {
   const before = Option.getOrElse(HashMap.get(all, resource), () => new Map<string, string>())
   const values = changedConfigs(before, changes, () => "")
@@ -70,8 +70,8 @@ const alterNamed = (all: Named, { resource, changes }: AlterConfigs): Named => {
 }
 
 /**
- * Overrides after the changes. `inherited` gives the value that a list without an override starts from; `decide` resolves it
- * into the command (as a SET), so that replay depends on the image only.
+ * Returns the overrides after the changes. `inherited` gives the starting value of a list that has no override.
+ * `decide` resolves such a change into a SET, so that replay depends only on the image.
  */
 export const changedConfigs = (
   overrides: ReadonlyMap<string, string>,

@@ -1,6 +1,7 @@
 /**
- * Applying registrations and fences. What follows for partitions in the same command: a fenced node leaves the in-sync sets,
- * a learner follows its node to another disk. Elections come later, as one `PartitionOps` of the controller.
+ * Replay of node registrations and fences. The same command also updates the affected partitions: a fenced node leaves
+ * the in-sync sets, and a learner follows its node to a new disk. Elections follow later, in a `PartitionOps` command
+ * from the controller.
  */
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { FenceNode, RegisterNode } from "./Command.ts"
@@ -10,7 +11,10 @@ import type { MetadataImage } from "./MetadataImage.ts"
 import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
 import { movedDirectories, replicasOn, withoutInSync } from "./ReplayPartitions.ts"
 
-/** A registration also unfences: a node that registers serves. Its leaderships are elected anew by the controller (rule 19). */
+/**
+ * Registers a node, which also unfences it. The controller then holds new elections for the partitions that it led
+ * (rule 19).
+ */
 export const registerNode = (image: MetadataImage, command: RegisterNode, endOffset: number): Outcome => {
   const { nodeId, incarnation, directoryId, endpoints, rack } = command
   const known = image.brokers.get(nodeId)
@@ -28,13 +32,13 @@ export const registerNode = (image: MetadataImage, command: RegisterNode, endOff
   }
   const again = known !== undefined && known.incarnation === incarnation
   if (again && known.directoryId !== directoryId) {
-    // Rule 20. An incarnation is one start of one directory, so these are two processes.
+    // Rule 20: an incarnation is one start of one directory, so these are two different processes.
     return rejected(
       ErrorCode.DUPLICATE_BROKER_REGISTRATION,
       `Node ${nodeId} has registered incarnation ${incarnation} from another data directory: two processes run under this id.`
     )
   }
-  // A registration that is repeated is still the same process: what it was elected for since stays its own.
+  // A repeated registration comes from the same process, so its elections since the first registration stay valid.
   const registeredAt = again ? known.registeredAt : endOffset
   const brokers = new Map(image.brokers)
   brokers.set(nodeId, { nodeId, incarnation, directoryId, endpoints, rack, fenced: false, registeredAt })
@@ -69,8 +73,8 @@ export const fenceNode = (image: MetadataImage, command: FenceNode): Outcome => 
 }
 
 /**
- * Forgets a node, and with it the incarnation that keeps a restored old disk out (rule 18). So it must hold no replica: an
- * old copy of its disk, back under its id, would be taken for one.
+ * Unregisters a node. This also forgets the incarnation that keeps a restored old disk out (rule 18), so the node must
+ * have no replicas. Otherwise an old copy of its disk could rejoin under its id and pass for a valid replica.
  */
 export const unregisterNode = (image: MetadataImage, nodeId: number): Outcome => {
   if (!image.brokers.has(nodeId)) {

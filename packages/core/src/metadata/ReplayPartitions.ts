@@ -1,15 +1,16 @@
 /**
- * Applying changes of partitions: what a `PartitionOp` must satisfy when its turn comes, and what follows from a change of a
- * node for the partitions that it holds.
+ * Replay of partition changes: the preconditions of a `PartitionOp`, and the effects of a node change on the node's
+ * partitions.
  *
- * | rule | here |
+ * | rule | implemented in |
  * |---|---|
- * | 13, 19 an election names a current epoch, a counted replica, its directory and a live broker | `electionApplies` |
- * | 17 one counted replica at a time, never the leader, never beside an election | `replicasApply` |
- * | 18 a counted replica keeps its directory, a learner follows its node | `directoriesAfter`, `movedDirectories` |
- * | 30 in-sync sets hold counted replicas that are not fenced | `withinCounted`, `withoutInSync` |
+ * | 13, 19 an election needs the current epoch, a counted replica, its directory and a live broker | `electionApplies`
+ * |
+ * | 17 one counted replica changes at a time, never the leader, and never with an election | `replicasApply` |
+ * | 18 a counted replica keeps its directory; a learner follows its node | `directoriesAfter`, `movedDirectories` |
+ * | 30 in-sync sets contain only counted replicas that are not fenced | `withinCounted`, `withoutInSync` |
  *
- * Whether a majority had promised and whether the leader had confirmed is the controller's evidence, not looked at here.
+ * Only the controller knows whether a majority promised and whether the leader confirmed, so neither is checked here.
  */
 import { HashMap } from "effect"
 import { assert } from "../base/Assert.ts"
@@ -22,7 +23,9 @@ import { addedAtOf, countedReplicas, mayBeInSync, NO_LEARNERS } from "./Replicas
 
 type Brokers = ReadonlyMap<number, BrokerImage>
 
-/** A new partition starts under leader epoch 0; its creation counts as its first election. */
+/**
+ * Creates the images of new partitions. Each starts in leader epoch 0, and its creation counts as its first election.
+ */
 export const newPartitions = (
   image: MetadataImage,
   partitions: ReadonlyArray<NewPartition>,
@@ -34,7 +37,7 @@ export const newPartitions = (
     stream: image.nextStream + i,
     replicas: partition.replicas,
     directories: partition.replicas.map((node) => image.brokers.get(node)?.directoryId ?? ""),
-    // Whoever was fenced since the command was decided is not in sync (rule 30).
+    // A node that was fenced after the command was decided is not in sync (rule 30).
     isr: partition.isr.filter((node) => image.brokers.get(node)?.fenced !== true),
     leader: partition.leader,
     leaderEpoch: 0,
@@ -73,7 +76,7 @@ export const partitionOps = (image: MetadataImage, command: PartitionOps, endOff
   }
 }
 
-/** The two maps of topics with some partitions replaced: one transient copy of each, however many topics change. */
+/** Returns both topic maps with some partitions replaced. Each map is copied once, however many topics change. */
 const withPartitions = (
   image: MetadataImage,
   touched: ReadonlyMap<string, ReadonlyArray<PartitionImage>>
@@ -116,14 +119,15 @@ const replicasApply = (op: PartitionOp, partition: PartitionImage): boolean => {
   const gained = after.filter((node) => !before.includes(node))
   const lost = before.filter((node) => !after.includes(node))
   if (gained.length + lost.length === 0) return true
-  // Rule 17. One at a time; beside an election the promises would be those of another set; offline nobody has confirmed.
+  // Rule 17: change one replica at a time. Never together with an election, whose promises came from the old set, and
+  // never while offline, when no leader has confirmed.
   if (gained.length + lost.length > 1 || op.election !== null || partition.leader === -1) return false
-  // Rule 17: a removal of the current leader does not apply.
+  // Rule 17: the current leader cannot be removed.
   if (lost.includes(partition.leader)) return false
   return gained.every((node) => countable(op, partition, node))
 }
 
-/** A replica is counted only out of the learners, and only on the disk that had caught up (rule 18). */
+/** Returns whether a node may become a counted replica. It must be a learner, on the disk that caught up (rule 18). */
 const countable = (op: PartitionOp, partition: PartitionImage, node: number): boolean => {
   if (!partition.adding.includes(node)) return false
   const directory = partition.directories[partition.replicas.indexOf(node)]
@@ -159,9 +163,9 @@ const changedPartition = (
   const flipped = [...counted, ...before].find((node) => counted.includes(node) !== before.includes(node))
   const sameCounted = flipped === undefined
   const move = moveAfter(partition, op, flipped)
-  // A confirmation must be of the joint quorum that is in force.
+  // A change of `pending` raises the version, so that a confirmation always refers to the current joint quorum.
   const samePending = (move?.pending ?? NO_NODE) === pendingOf(partition)
-  // A replica that was removed and is added again begins anew: the version tells its two lives apart.
+  // A replica that is removed and added again starts from scratch. The version distinguishes the two assignments.
   const sameLearners = adding.every((node) => partition.adding.includes(node))
   const next: PartitionImage = {
     ...partition,
@@ -184,13 +188,16 @@ const changedPartition = (
         })
   }
   const changed = withinCounted(next, brokers)
-  assert(changed.directories.length === replicas.length, "each replica has a directory")
-  assert(changed.leader === -1 || counted.includes(changed.leader), "a leader is a counted replica")
-  assert(changed.leaderEpoch >= partition.leaderEpoch, "leader epochs never fall")
+  assert(changed.directories.length === replicas.length, "each replica must have a directory")
+  assert(changed.leader === -1 || counted.includes(changed.leader), "a leader must be a counted replica")
+  assert(changed.leaderEpoch >= partition.leaderEpoch, "a leader epoch must not decrease")
   return changed
 }
 
-/** A replica that stays keeps its directory; one that comes lies where its node is registered now (rule 18). */
+/**
+ * Returns the directory ids for the new replica set. An existing replica keeps its id, and a new replica gets the id
+ * that its node has registered (rule 18).
+ */
 const directoriesAfter = (
   replicas: ReadonlyArray<number>,
   partition: PartitionImage,
@@ -201,20 +208,20 @@ const directoriesAfter = (
     return at >= 0 ? partition.directories[at]! : (brokers.get(node)?.directoryId ?? "")
   })
 
-/** The in-sync set as it may stand: counted replicas whose node is there with their disk. */
+/** Restricts the in-sync set to counted replicas whose node is up with the counted disk. */
 const withinCounted = (partition: PartitionImage, brokers: Brokers): PartitionImage => {
   const may = countedReplicas(partition).filter((replica) => mayBeInSync(brokers, replica))
   return { ...partition, isr: partition.isr.filter((node) => may.some((replica) => replica.node === node)) }
 }
 
-// --- what follows from a change of a node
+// --- effects of a node change
 
 interface PartitionsMoved {
   readonly fields: Partial<MetadataFields>
   readonly partitionsChanged: MetadataDelta["partitionsChanged"]
 }
 
-/** Every partition for which `change` answers another image; undefined leaves one as it is. */
+/** Applies `change` to every partition. If it returns undefined, the partition is left unchanged. */
 const changePartitions = (
   image: MetadataImage,
   change: (partition: PartitionImage) => PartitionImage | undefined
@@ -235,33 +242,36 @@ const changePartitions = (
   return { fields, partitionsChanged }
 }
 
-/** `filter` leaves room for seventeen in each list, and the image keeps thousands of them: the copy has none to spare. */
+/**
+ * Removes a node from a list. `filter` allocates capacity for 17 elements, and the image keeps thousands of lists, so
+ * `slice` trims the result.
+ */
 const without = (nodes: ReadonlyArray<number>, gone: number): ReadonlyArray<number> =>
   nodes.filter((node) => node !== gone).slice()
 
-/** A node that is fenced or gone is in no in-sync set (rule 30). */
+/** Removes a fenced or departed node from all in-sync sets (rule 30). */
 export const withoutInSync = (image: MetadataImage, node: number): PartitionsMoved =>
   changePartitions(image, (partition) =>
     partition.isr.includes(node) ? { ...partition, isr: without(partition.isr, node) } : undefined
   )
 
 /**
- * A node has come with this directory. Learners follow it there and begin anew; a counted replica stays where it was, and
- * with a wiped disk stays lost until it is removed (rule 18). One whose directory was never known has held nothing yet, so
- * it takes the first.
+ * Updates partitions after a node registers with a new directory. Its learners move to that directory and start from
+ * scratch. A counted replica keeps its old directory, so after a disk wipe it stays lost until it is removed (rule 18).
+ * A replica whose directory was never known has no data yet, and adopts this directory.
  */
 export const movedDirectories = (image: MetadataImage, node: number, directoryId: string): PartitionsMoved =>
   changePartitions(image, (partition) => {
     const at = partition.replicas.indexOf(node)
     if (at < 0 || partition.directories[at] === directoryId) return undefined
     if (partition.directories[at] !== "" && !partition.adding.includes(node)) {
-      // Lost. What it had is not in sync with anybody any more.
+      // The replica is lost, so it is no longer in sync.
       return partition.isr.includes(node) ? { ...partition, isr: without(partition.isr, node) } : undefined
     }
     return { ...partition, directories: partition.directories.map((was, i) => (i === at ? directoryId : was)) }
   })
 
-/** How many partitions have a replica on this node. */
+/** Returns the number of partitions that have a replica on this node. */
 export const replicasOn = (image: MetadataImage, node: number): number => {
   let count = 0
   for (const topic of image.topics()) {

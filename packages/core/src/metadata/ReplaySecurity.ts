@@ -1,4 +1,7 @@
-/** Applying changes of ACLs, SCRAM credentials and delegation tokens. What a request may ask for was judged before. */
+/**
+ * Replay of changes to ACLs, SCRAM credentials and delegation tokens. The requests were validated before they were
+ * proposed.
+ */
 import { HashMap, Option } from "effect"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type Acl, aclKey } from "../security/Acl.ts"

@@ -1,23 +1,24 @@
 /**
- * Who holds a partition, read from its image: replicas are a node *and* a directory (rule 18), and only counted ones are
- * candidates, answers and denominators. Learners are those being added.
+ * Helpers for reading a partition's replicas from its image. A replica is identified by a node *and* a directory (rule
+ * 18). Only counted replicas can be elected, vote, or count toward a quorum. Learners are replicas that are still being
+ * added.
  */
 import { assert } from "../base/Assert.ts"
 import type { ReplicaId } from "../replication/Frame.ts"
 import type { BrokerImage, PartitionImage } from "./MetadataImage.ts"
 
-/** The voters of the partition, in order of preference. */
+/** Returns the partition's voting replicas, in order of preference. */
 export const countedReplicas = (partition: PartitionImage): ReadonlyArray<ReplicaId> =>
   replicasWhere(partition, (node) => !partition.adding.includes(node))
 
-/** Replicas that get the log and count for nothing yet. */
+/** Returns the replicas that receive the log but do not count yet. */
 export const learners = (partition: PartitionImage): ReadonlyArray<ReplicaId> =>
   replicasWhere(partition, (node) => partition.adding.includes(node))
 
-/** For the `addedAt` of nearly all partitions, of which an image has thousands. */
+/** A shared empty `addedAt`. An image has thousands of partitions, and nearly all have no learners. */
 export const NO_LEARNERS: ReadonlyArray<number> = []
 
-/** Undefined: the node is no learner. */
+/** Returns the offset at which the learner was added, or undefined if the node is not a learner. */
 export const addedAtOf = ({ adding, addedAt }: PartitionImage, node: number): number | undefined =>
   addedAt[adding.indexOf(node)]
 
@@ -29,7 +30,7 @@ const replicasWhere = (partition: PartitionImage, wanted: (node: number) => bool
   return found
 }
 
-/** Null while the partition is offline. */
+/** Returns the leader's replica, or null if the partition is offline. */
 export const leaderReplica = (partition: PartitionImage): ReplicaId | null => {
   if (partition.leader === -1) return null
   const at = partition.replicas.indexOf(partition.leader)
@@ -37,18 +38,21 @@ export const leaderReplica = (partition: PartitionImage): ReplicaId | null => {
   return { node: partition.leader, directoryId: partition.directories[at]! }
 }
 
-/** How many of `counted` replicas must promise before one may be elected: never shrunk, whatever the topic says (rule 26). */
+/**
+ * Returns how many of `counted` replicas must promise before a leader can be elected. No topic config lowers this (rule
+ * 26).
+ */
 export const majorityOf = (counted: number): number => Math.floor(counted / 2) + 1
 
-/** Whether the node runs with the disk that holds this replica, and takes part in the cluster. */
+/** Returns whether the replica's node is registered, unfenced, and running on the disk that holds the replica. */
 export const isLive = (brokers: ReadonlyMap<number, BrokerImage>, replica: ReplicaId): boolean => {
   const broker = brokers.get(replica.node)
   return broker !== undefined && !broker.fenced && broker.directoryId === replica.directoryId
 }
 
 /**
- * Whether a counted replica may be in the in-sync set: not while its node is fenced (rule 30), nor when it is back with another
- * disk (rule 18). A node that has not registered yet is taken at the leader's word.
+ * Returns whether a counted replica may be in the in-sync set. It may not if its node is fenced (rule 30) or has come
+ * back with another disk (rule 18). For a node that has not registered yet, the leader's report is trusted.
  */
 export const mayBeInSync = (brokers: ReadonlyMap<number, BrokerImage>, replica: ReplicaId): boolean =>
   !brokers.has(replica.node) || isLive(brokers, replica)

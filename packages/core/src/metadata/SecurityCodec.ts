@@ -1,4 +1,7 @@
-/** ACLs, SCRAM credentials and delegation tokens as rows of commands and snapshots. Positions are never reused or reordered. */
+/**
+ * The encoding of ACLs, SCRAM credentials and delegation tokens in commands and snapshots. Field positions are never
+ * reused or reordered.
+ */
 import { unreachable } from "../base/Assert.ts"
 import type { Acl } from "../security/Acl.ts"
 import type { DelegationToken, ScramCredential, ScramMechanism } from "../security/Credentials.ts"

@@ -1,4 +1,6 @@
-/** Brokers whose clients are told the same address: what is meant for one of them reaches another. */
+/**
+ * Finds brokers that advertise the same address to clients, so that requests meant for one broker would reach another.
+ */
 export const sharedAddresses = (
   brokers: ReadonlyArray<{ readonly nodeId: number; readonly host: string; readonly port: number }>
 ): ReadonlyArray<{ readonly address: string; readonly nodes: ReadonlyArray<number> }> =>

@@ -1,9 +1,10 @@
 /**
- * Nodes that are alive but cannot store records, because their disk is full or stalled.
+ * Unhealthy nodes: nodes that are up but cannot store records, because their disk is full or stalled.
  *
- * A sick node is not fenced, so it keeps serving reads of partitions that no other node can lead. The controller notes the problem in
- * the node's registration, as an endpoint that no client is sent to. Older releases keep endpoints that they do not know, so all
- * nodes apply the note alike. A restart registers the node without it.
+ * An unhealthy node is not fenced, so it keeps serving reads for partitions that no other node can lead. The controller
+ * records the problem in the node's registration, as a pseudo-endpoint that is never given to clients. Older releases
+ * preserve unknown endpoints, so all nodes apply the change identically. After a restart, the node registers without
+ * it.
  */
 import type { RegisterNode } from "./Command.ts"
 import type { BrokerImage, PartitionImage } from "./MetadataImage.ts"
@@ -23,10 +24,13 @@ export const diskProblemOf = (broker: BrokerImage | undefined): DiskProblem | un
 
 export const isSick = (brokers: Brokers, node: number): boolean => diskProblemOf(brokers.get(node)) !== undefined
 
-/** Neither fenced nor sick. */
+/** Returns whether the broker is neither fenced nor unhealthy. */
 export const storesRecords = (broker: BrokerImage): boolean => !broker.fenced && diskProblemOf(broker) === undefined
 
-/** Repeats the node's registration with or without the note. Like any registration, it also lifts a fence. */
+/**
+ * Builds a new registration for the node, with or without the disk problem. Like any registration, it also unfences the
+ * node.
+ */
 export const noteDiskProblem = (broker: BrokerImage, problem: DiskProblem | undefined): RegisterNode => {
   const { nodeId, incarnation, directoryId, rack } = broker
   const endpoints = broker.endpoints.filter(({ listener }) => listener !== LISTENER)
@@ -35,7 +39,10 @@ export const noteDiskProblem = (broker: BrokerImage, problem: DiskProblem | unde
   return { _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints, rack }
 }
 
-/** Whether a majority of the partition's replicas can store records without the nodes that `isOut` names. Only then does a new leader help. */
+/**
+ * Returns whether a majority of the partition's replicas can store records without the nodes that match `isOut`. Only
+ * then would a new leader help.
+ */
 export const isWritableWithout = (
   brokers: Brokers,
   partition: PartitionImage,

@@ -1,12 +1,14 @@
 /**
- * A whole image as bytes: msgpack, one positional array
- * `[version, clusterId, offset, nextStream, nextProducerId, brokers, brokerConfigs, features, topics, commands, groupConfigs,
- * clientMetrics, clientQuotas, acls, scramUsers, delegationTokens]`. Version 1 had no directories of replicas, version 2 nothing
- * after `commands`, version 3 nothing after `clientQuotas`. While there are no ACLs, users and tokens version 3 is written: nodes
- * of the first release read it, too. They ignore the optional fields that end a partition's row: `addedAt` and `move`.
+ * The binary encoding of a whole metadata image: one positional msgpack array, `[version, clusterId, offset,
+ * nextStream, nextProducerId, brokers, brokerConfigs, features, topics, commands, groupConfigs, clientMetrics,
+ * clientQuotas, acls, scramUsers, delegationTokens]`.
  *
- * Everything is written in a defined order (ids, names), so equal images have equal bytes on every node. Integrity (checksum,
- * atomic replacement) is the file's matter: `server/metadata/SnapshotFile`.
+ * Version 1 has no replica directories, version 2 ends after `commands`, and version 3 ends after `clientQuotas`. As
+ * long as there are no ACLs, users or tokens, version 3 is written, so that nodes of the first release can read it.
+ * Those nodes ignore the optional trailing fields of a partition, `addedAt` and `move`.
+ *
+ * Everything is sorted by id or name, so equal images have equal bytes on every node. `server/metadata/SnapshotFile`
+ * handles integrity (checksum and atomic replacement).
  */
 import { HashMap } from "effect"
 import { aclKey } from "../security/Acl.ts"
@@ -118,16 +120,16 @@ const packResult = (result: CommandResult): ReadonlyArray<unknown> => {
 }
 
 /**
- * The image of a snapshot.
+ * Decodes a snapshot into an image.
  *
- * **Errors** `MetadataFormatError` for damaged bytes and for a version of a newer chronik-effect.
+ * **Errors** Throws `MetadataFormatError` for corrupt bytes, and for a version from a newer chronik-effect.
  */
 export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
   const row = new Row(unpack(bytes), "a metadata snapshot")
   const version = row.number()
   if (!Number.isInteger(version) || version < 1 || version > VERSION) {
     throw new MetadataFormatError(
-      `The metadata snapshot has version ${version}; this chronik-effect reads versions up to ${VERSION}: start the newer one.`
+      `The metadata snapshot has version ${version}, but this version of chronik-effect reads only versions up ` + `to ${VERSION}. Run a newer version.`
     )
   }
   const empty = emptyImage(row.string())
@@ -137,7 +139,7 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
   const brokers = row.array(brokerOf)
   const brokerConfigs = row.array(configsOf)
   const features = row.array((r): [string, number] => [r.string(), r.number()])
-  // Version 1 did not say where replicas lie: they are taken to be where their nodes are registered.
+  // Version 1 has no replica directories, so assume the directory that each node has registered.
   const directoryOf = (node: number) => brokers.find((broker) => broker.nodeId === node)?.directoryId ?? ""
   const topics = row.array((r) => topicOf(r, version === 1 ? directoryOf : undefined))
   const commands = row.array((r): [string, AppliedCommand] => [
@@ -253,7 +255,7 @@ const resultOf = (row: Row): CommandResult => {
       return { _tag: "PartitionsChanged", refused: row.array((r): [string, number] => [r.string(), r.number()]) }
     default:
       throw new MetadataFormatError(
-        "The metadata snapshot holds an unknown result of a command: start the newer chronik-effect."
+        "The metadata snapshot contains an unknown command result. Run a newer version of chronik-effect."
       )
   }
 }

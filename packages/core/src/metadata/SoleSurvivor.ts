@@ -1,4 +1,7 @@
-/** The metadata of a cluster that has lost its majority, rewritten so that one node is the whole cluster (`cluster recover`). */
+/**
+ * Disaster recovery (`cluster recover`): rewrites the metadata of a cluster that has lost its majority, so that one
+ * surviving node is the whole cluster.
+ */
 import { HashMap } from "effect"
 import type { ReplicaId } from "../replication/Frame.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
@@ -6,12 +9,12 @@ import { STANDING_CONFIG } from "./Standing.ts"
 import { REPLICAS_CONFIG, wantedReplicas } from "./WantedReplicas.ts"
 
 /**
- * The survivor's replica of a partition, as the last metadata that it received describes it.
+ * The state of the survivor's replica of a partition, according to the last metadata that the survivor received.
  *
  * - `only-replica`, `leader`: it has every record that was acknowledged up to then
  * - `in-sync`: it may lack the last records, because a majority can acknowledge without it
  * - `not-in-sync`, `being-copied`: it may lack any number of records
- * - `no-replica`: the partition starts again empty
+ * - `no-replica`: the partition restarts empty
  */
 export type ReplicaState = "only-replica" | "leader" | "in-sync" | "not-in-sync" | "being-copied" | "no-replica"
 
@@ -23,17 +26,23 @@ export interface SurvivingPartition {
 
 export interface RecoveryReport {
   readonly node: number
-  /** `unchanged`: the directory is a cluster of one already. */
+  /** `unchanged` means that the directory already belongs to a single-node cluster. */
   readonly outcome: "planned" | "recovered" | "unchanged"
-  /** As the directory has it now. */
+  /** The cluster id that the directory has now. */
   readonly clusterId: string
   readonly removedNodes: ReadonlyArray<number>
   readonly partitions: ReadonlyArray<SurvivingPartition>
 }
 
-/** The lost nodes may have held elections that the survivor never heard of, and clients ignore epochs below one that they have seen. */
+/**
+ * Added to every leader epoch. The lost nodes may have held elections that the survivor missed, and clients ignore
+ * epochs lower than one they have seen.
+ */
 const EPOCH_GAP = 1_000
-/** They may also have given out producer IDs. If two producers share one, the batches of one pass for duplicates of the other's. */
+/**
+ * Added to the next producer id, because the lost nodes may have issued more ids. If two producers shared an id, the
+ * batches of one would look like duplicates of the other's.
+ */
 const PRODUCER_ID_GAP = 1_000_000_000
 
 const stateOf = (placed: PartitionImage, { node, directoryId }: ReplicaId): ReplicaState => {
@@ -45,7 +54,7 @@ const stateOf = (placed: PartitionImage, { node, directoryId }: ReplicaId): Repl
   return isr.includes(node) ? "in-sync" : "not-in-sync"
 }
 
-/** By topic name and partition. */
+/** Returns the survivor's state for each partition, sorted by topic name and partition. */
 export const survivingPartitions = (image: MetadataImage, self: ReplicaId): ReadonlyArray<SurvivingPartition> =>
   [...image.topics()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -53,7 +62,10 @@ export const survivingPartitions = (image: MetadataImage, self: ReplicaId): Read
       partitions.map((placed) => ({ topic: name, partition: placed.partition, state: stateOf(placed, self) }))
     )
 
-/** `offset`: beyond every entry of the old log. Configs, ACLs, users and quotas stay. */
+/**
+ * Returns the single-node image. `offset` must be beyond every entry of the old log. Configs, ACLs, users and quotas
+ * are kept.
+ */
 export const soleSurvivorImage = (
   image: MetadataImage,
   self: ReplicaId,
@@ -66,7 +78,8 @@ export const soleSurvivorImage = (
     partitions: topic.partitions.map((placed) => placedOn(placed, self, offset))
   }))
   const broker = image.brokers.get(self.node)
-  // The directory may be an old copy whose start count the old cluster had passed.
+  // Reset the incarnation, because the directory may be an old copy with a lower start count than the old cluster had
+  // seen.
   const own = broker && { ...broker, directoryId: self.directoryId, incarnation: 0, fenced: false }
   const configs = new Map(image.brokerConfigs.get(String(self.node))).set(STANDING_CONFIG, "voter")
   return image.with({
@@ -80,7 +93,10 @@ export const soleSurvivorImage = (
   })
 }
 
-/** The controller gives a topic its replicas back when nodes join. Broker configs say how many the internal topics want. */
+/**
+ * Records the topic's replication factor, so that the controller restores it when nodes join. Internal topics take
+ * theirs from the broker configs.
+ */
 const withWantedReplicas = (topic: TopicImage): TopicImage["configs"] => {
   const count = topic.partitions.reduce(
     (most, { replicas, target }) => Math.max(most, target.length || replicas.length),

@@ -1,11 +1,11 @@
 /**
- * Where replicas should be, so that every node has its share: given where they are, with as few moves as that takes.
+ * Replica rebalancing: computes a placement in which every node has its fair share, using as few moves as possible.
  *
- * Each topic is spread for itself first, since load follows topics, and what is left over between topics is evened out by the number of all
- * replicas of a node. Then leaderships are shared out by the order of the replicas, which moves no data. A partition never gets into
- * fewer racks than it was in.
+ * Each topic is balanced on its own first, because load follows topics. The remainders are then evened out by each
+ * node's total replica count. Finally, leadership is balanced by reordering replicas, which moves no data. A partition
+ * never ends up in fewer racks than before.
  *
- * A replica on a node that is not among `nodes` (away, or leaving) stays where it is: whose it is to be is decided elsewhere.
+ * A replica on a node that is not in `nodes` (down or leaving) is not moved. Other modules decide where it goes.
  */
 export interface SpreadNode {
   readonly node: number
@@ -15,19 +15,23 @@ export interface SpreadNode {
 export interface PlacedPartition {
   readonly topic: string
   readonly partition: number
-  /** In order of preference: the first one leads. */
+  /** The replicas in order of preference. The first is the preferred leader. */
   readonly replicas: ReadonlyArray<number>
 }
 
-/** Between two nodes a replica moves only if that makes the one that has more not the one that has less. */
+/**
+ * The smallest difference between two nodes that justifies a move. With less, the move would only reverse the
+ * imbalance.
+ */
 const UNEVEN = 2
 
 type Count = Map<number, number>
 
 /**
- * The partitions whose replicas change, with those that they are to have.
+ * Returns the partitions whose replicas should change, with their new replicas.
  *
- * `factorOf`: how many replicas a partition is to have; as many as it has unless said otherwise, and never more than there are nodes.
+ * `factorOf` gives a partition's desired replication factor, by default its current one. Replicas are added only while
+ * there are nodes for them.
  */
 export const spread = (
   nodes: ReadonlyArray<SpreadNode>,
@@ -39,7 +43,7 @@ export const spread = (
   for (const topic of plan.topics.values()) {
     for (const place of topic) plan.resize(place, topic, factorOf(place.was))
   }
-  // What one topic gives up, another one may need.
+  // Repeat until stable, because a move in one topic may enable a move in another.
   while (plan.eachTopic((topic) => plan.even(topic))) {}
   while (plan.eachTopic((topic) => plan.shareLeads(topic))) {}
   return [...plan.topics.values()]
@@ -59,7 +63,7 @@ class Plan {
   readonly topics = new Map<string, Array<Place>>()
   readonly #nodes: ReadonlyArray<number>
   readonly #racks: ReadonlyMap<number, string | null>
-  /** Of all topics. */
+  /** The number of replicas per node, across all topics. */
   readonly #held: Count = new Map()
   readonly #led: Count = new Map()
 
@@ -76,14 +80,17 @@ class Plan {
     }
   }
 
-  /** Whether it changed any. */
+  /** Runs `change` on every topic, and returns whether any topic changed. */
   eachTopic(change: (topic: ReadonlyArray<Place>) => boolean): boolean {
     let changed = false
     for (const topic of this.topics.values()) changed = change(topic) || changed
     return changed
   }
 
-  /** More or fewer replicas: on those who have the least, away from those who have the most, the first one last. */
+  /**
+   * Changes a partition's replication factor. Adds replicas on the least loaded nodes and removes them from the most
+   * loaded, keeping the preferred leader if possible.
+   */
   resize(place: Place, topic: ReadonlyArray<Place>, factor: number): void {
     const held = heldOf(topic)
     while (place.replicas.length < factor) {
@@ -96,7 +103,7 @@ class Plan {
     }
     while (place.replicas.length > Math.max(factor, 1)) {
       const followers = place.replicas.slice(1)
-      // One on a node that is away first: what is left must be a quorum.
+      // Remove a replica on a node that is down first, so that the remaining replicas form a quorum.
       const away = place.replicas.findLast((node) => !this.#nodes.includes(node))
       const gone = away ?? followers.reduce((a, b) => (this.#weight(held, b) > this.#weight(held, a) ? b : a))
       if (gone === place.replicas[0]) {
@@ -108,7 +115,9 @@ class Plan {
     }
   }
 
-  /** Moves single replicas from nodes that have more to nodes that have less, until no move helps. False: there was none. */
+  /**
+   * Moves replicas one by one from more loaded to less loaded nodes, until no move helps. Returns whether any moved.
+   */
   even(topic: ReadonlyArray<Place>): boolean {
     const held = heldOf(topic)
     let any = false
@@ -128,7 +137,7 @@ class Plan {
     if (!isWorth) return false
     const fits = (place: Place) =>
       place.replicas.includes(from) && !place.replicas.includes(to) && this.#keepsRacks(place, from, to)
-    // One that another node leads, if there is one: clients notice nothing.
+    // Prefer moving a follower, which clients do not notice.
     const place = topic.find((one) => one.replicas[0] !== from && fits(one)) ?? topic.find(fits)
     if (place === undefined) return false
     if (place.replicas[0] === from) {
@@ -145,7 +154,10 @@ class Plan {
     return racks(replicas.map((node) => (node === from ? to : node))) >= racks(replicas)
   }
 
-  /** Lets those lead who lead least, among the replicas that a partition has. False: all is as it should be. */
+  /**
+   * Reorders each partition's replicas so that nodes with the fewest leaderships lead. Returns whether anything
+   * changed.
+   */
   shareLeads(topic: ReadonlyArray<Place>): boolean {
     const led: Count = new Map()
     for (const { replicas } of topic) add(led, replicas[0]!, 1)
@@ -179,7 +191,7 @@ class Plan {
     }
   }
 
-  /** Who has least of this topic first; among equals who has least of all. */
+  /** Sorts the nodes by their replica count for this topic, then by their total replica count, lowest first. */
   #byLoad(held: Count): ReadonlyArray<number> {
     return [...this.#nodes].sort((a, b) => this.#weight(held, a) - this.#weight(held, b) || a - b)
   }
@@ -193,7 +205,7 @@ class Plan {
   }
 }
 
-/** More replicas than a node can have. */
+/** An upper bound on the number of replicas on one node. */
 const ALL_MAX = 2 ** 26
 
 const heldOf = (topic: ReadonlyArray<Place>): Count => {

@@ -1,14 +1,20 @@
 /**
- * What an operator wants of a node: whether it belongs to the cluster, and whether it votes on the metadata log. Kept among the configs
- * of the broker, under a name of our own, so that every node and every controller knows it.
+ * A node's desired membership, as set by an operator: whether it belongs to the cluster, and whether it votes in the
+ * metadata quorum. It is stored as a chronik-effect-specific broker config, so that every node and every controller
+ * knows it.
  *
  * ```
- * member    takes part, and votes while few do     voter     votes in any case      observer  never votes
- * leaving   gets nothing new; what it has moves away, then it is gone               gone      is not taken in
+ * member    belongs to the cluster, and votes if there are few voters
+ * voter     always votes
+ * observer  never votes
+ * leaving   gets no new replicas; once its replicas have moved away, it becomes gone
+ * gone      may not rejoin
  * ```
- * Nothing said: a node that others are started with (`--peer`) is a voter, and any other one is unknown.
+ * If the config is not set, a node that the others were started with (`--peer`) is a voter, and any other node is
+ * unknown.
  *
- * What follows from it is not here: `controller/Evacuation` moves partitions away, `node/VoterPlan` changes the voters.
+ * Other modules act on the value: `controller/Evacuation` moves partitions away, and `node/VoterPlan` changes the
+ * voters.
  */
 import { type AlterConfigs, ConfigOp, ConfigResource } from "./Command.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
@@ -20,12 +26,12 @@ export type Standing = (typeof STANDINGS)[number]
 
 export const standingOf = (image: MetadataImage, node: number): Standing | undefined => {
   const value = image.brokerConfigs.get(String(node))?.get(STANDING_CONFIG)
-  // An order that was decided while the node was known may be applied when it is forgotten: that brings nothing back.
+  // A decommission request may be applied after the node was unregistered. That must not bring the node back.
   if (value === "leaving" && !image.brokers.has(node)) return "gone"
   return STANDINGS.find((known) => known === value)
 }
 
-/** The node is on its way out, or has left: nothing new is placed on it. */
+/** Returns whether the node is leaving or has left, so that no new replicas may be placed on it. */
 export const isLeaving = (image: MetadataImage, node: number): boolean => {
   const standing = standingOf(image, node)
   return standing === "leaving" || standing === "gone"

@@ -1,10 +1,11 @@
 /**
- * How many replicas a topic is to have where it has fewer, for want of nodes. Kept among the topic's configs, under a name of our own,
- * which clients neither see nor change.
+ * The desired replication factor of a topic that has fewer replicas because there are too few nodes. It is stored as a
+ * chronik-effect-specific topic config, which clients can neither see nor change.
  *
- * It is written when a node leaves and nobody is left for its replicas. Of Kafka's own topics, which are made with as many as there are
- * nodes, the broker's configs say it. `controller/Widening` gives a topic what it lacks when nodes come. An operator who gives it fewer
- * replicas himself has decided: that is wanted from then on.
+ * The config is written when a node leaves and no other node can take its replicas. Kafka's internal topics are created
+ * with as many replicas as there are nodes, and take their desired factor from the broker configs.
+ * `controller/Widening` adds the missing replicas when nodes join. If an operator explicitly reduces a topic's
+ * replicas, that becomes the desired factor.
  */
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { type AlterConfigs, ConfigOp, ConfigResource } from "./Command.ts"
@@ -12,7 +13,7 @@ import type { TopicImage } from "./MetadataImage.ts"
 
 export const REPLICAS_CONFIG = "cluster.replicas"
 
-/** 0: as many as it has. */
+/** Returns the topic's desired replication factor, or 0 if none is recorded. */
 export const wantedReplicas = ({ configs }: Pick<TopicImage, "configs">): number =>
   Number(configs.get(REPLICAS_CONFIG) ?? 0)
 
@@ -21,7 +22,7 @@ const INTERNAL: ReadonlyMap<string, string> = new Map([
   ["__transaction_state", "transaction.state.log.replication.factor"]
 ])
 
-/** The same under these configs, which speak for Kafka's own topics. */
+/** Like `wantedReplicas`, but falls back to the broker configs for Kafka's internal topics. */
 export const replicasInForce = (topic: TopicImage, broker: BrokerConfig): number => {
   const config = topic.configs.has(REPLICAS_CONFIG) ? undefined : INTERNAL.get(topic.name)
   return config === undefined ? wantedReplicas(topic) : broker.integer(config)
@@ -34,6 +35,6 @@ export const wantedReplicasCommand = (topicId: string, count: number): AlterConf
   changes: [{ name: REPLICAS_CONFIG, op: ConfigOp.SET, value: String(count) }]
 })
 
-/** What clients may know of a topic's configs. */
+/** Returns the topic configs that are visible to clients. */
 export const ownConfigs = (configs: ReadonlyMap<string, string>): ReadonlyMap<string, string> =>
   configs.has(REPLICAS_CONFIG) ? new Map([...configs].filter(([name]) => name !== REPLICAS_CONFIG)) : configs

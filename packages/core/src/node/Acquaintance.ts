@@ -1,35 +1,38 @@
 /**
- * Where the other nodes are, and how one that nobody has heard of gets to know them.
+ * Peer discovery: tracks the addresses of the other nodes, and introduces a new node to the cluster.
  *
- * A node is started with the addresses of some others. The rest it learns from the metadata, where each registers its own. Who has no
- * metadata yet, or nobody who leads it, *knocks* at all doors that he knows: whoever hears it answers with the addresses of all, and
- * tells the controller, so that both sides can reach each other. Whether he is taken in is decided elsewhere (`VoterPlan`); one who has
- * been removed is told so, and ends.
+ * A node starts with the addresses of some peers, and learns the rest from the metadata, where each node registers its
+ * own address. A node that is not in the metadata quorum yet, or knows no leader, sends `Knock` to every peer that it
+ * knows. The receiver responds with all addresses and forwards the message to the controller, so that the new node and
+ * the controller can reach each other. `VoterPlan` decides whether the node is added. A node that was removed is
+ * notified, and exits.
  *
- * An address that this node was started with counts more than what others say.
+ * An address that this node was started with takes precedence over addresses learned from others.
  */
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
 import { standingOf } from "../metadata/Standing.ts"
 import type { ControllerMessage, PeerAddress } from "../peer/PeerMessage.ts"
 import type { NodeHost } from "./NodeHost.ts"
 
-/** The listener under which a node registers where it listens for the others. Clients take the first one. */
+/** The listener name under which a node registers its peer address. Clients use the first listener instead. */
 export const PEER_LISTENER = "PEER"
 
 export type AcquaintanceMessage = Extract<ControllerMessage, { readonly _tag: "Knock" | "Acquainted" }>
 
 export interface AcquaintancePorts {
   readonly image: () => MetadataImage
-  /** This node is the controller, and has applied what those before it have committed. */
+  /** Returns whether this node is the controller and has applied everything that earlier controllers committed. */
   readonly controls: () => boolean
   readonly leader: () => { readonly node: number } | undefined
-  /** Whether the node takes part in the metadata log, as far as this one knows. */
+  /** Returns whether the node is a voter or learner of the metadata log, as far as this node knows. */
   readonly participates: (node: number) => boolean
-  /** Connect to these, and to nobody else. */
+  /** Connects to exactly these peers. */
   readonly reach: (peers: ReadonlyArray<PeerAddress>) => void
-  /** The controller does not take this node in: for ever, or until an operator says so. */
+  /**
+   * Called when the controller rejects this node, either permanently (`gone`) or until an operator adds it (`unknown`).
+   */
   readonly turnedAway: (verdict: "gone" | "unknown") => void
-  /** This node, the controller, has turned that one away, of which nobody has said that it belongs here. Once a visit. */
+  /** Called on the controller when it rejects a node that no operator has added. Called once per series of attempts. */
   readonly stranger: (node: number) => void
 }
 
@@ -39,11 +42,11 @@ interface Caller {
   isStranger: boolean
 }
 
-/** Between two knocks. */
+/** The interval between `Knock` messages. */
 const KNOCK_MS = 250
-/** Who has not knocked for so long is forgotten. */
+/** A caller that sends no `Knock` for this long is forgotten. */
 const CALLER_MS = 5_000
-/** Beyond the nodes of the metadata. */
+/** The maximum number of tracked peers that are not in the metadata. */
 const STRANGERS_MAX = 64
 
 export class Acquaintance {
@@ -51,14 +54,14 @@ export class Acquaintance {
   readonly #configured: ReadonlyArray<PeerAddress>
   readonly #ports: AcquaintancePorts
   readonly #callers = new Map<number, Caller>()
-  /** What others have told this node while it knows no better. */
+  /** Addresses learned from other nodes, used until this node has joined. */
   #told: ReadonlyArray<PeerAddress> = []
-  /** Whom it was connected to when the metadata last changed. */
+  /** The peers as of the last refresh. */
   #before: ReadonlyArray<PeerAddress> = []
   #reached = ""
   #dueMs = 0
 
-  /** `configured`: this node's own address among them. */
+  /** `configured` includes this node's own address. */
   constructor(host: NodeHost, configured: ReadonlyArray<PeerAddress>, ports: AcquaintancePorts) {
     this.#host = host
     this.#configured = configured
@@ -74,7 +77,7 @@ export class Acquaintance {
     return this.#configured.some((peer) => peer.node === node)
   }
 
-  /** Everybody else whose address is known, by id. */
+  /** Returns all other nodes with a known address, sorted by id. */
   others(): ReadonlyArray<PeerAddress> {
     const found = new Map<number, PeerAddress>()
     for (const address of this.#told) found.set(address.node, address)
@@ -86,12 +89,13 @@ export class Acquaintance {
     const image = this.#ports.image()
     for (const address of this.#configured) {
       const { node } = address
-      // Who has left is answered when he comes again, and looked for by nobody.
+      // Do not connect to a node that has left, except to respond if it makes contact again.
       const hasLeft = standingOf(image, node) === "gone" && !image.brokers.has(node) && !this.#callers.has(node)
       if (hasLeft && !this.#ports.participates(node)) found.delete(node)
       else found.set(node, address)
     }
-    // The metadata forgets a node before the log does: until then it may lead, and hears nobody who does not reach it.
+    // A node leaves the image before it leaves the metadata quorum. Stay connected until then, because it may still be
+    // the leader.
     for (const address of this.#before) {
       if (!found.has(address.node) && this.#ports.participates(address.node)) found.set(address.node, address)
     }
@@ -99,7 +103,7 @@ export class Acquaintance {
     return [...found.values()].sort((a, b) => a.node - b.node)
   }
 
-  /** The brokers of the metadata may be others. */
+  /** Refreshes the connections after the brokers in the metadata may have changed. */
   follow(): void {
     const peers = this.others()
     this.#before = peers
@@ -130,7 +134,7 @@ export class Acquaintance {
     if (known.isStranger && before?.isStranger !== true) this.#ports.stranger(caller.node)
     this.#host.tell(caller.node, { _tag: "Acquainted", peers, verdict })
     const leader = this.#ports.leader()?.node
-    // Once: who gets it from somebody else carries it no further.
+    // Forward only a message that came directly from the caller, so that it is forwarded once at most.
     if (from === caller.node && leader !== undefined && leader !== this.#host.node) this.#host.tell(leader, message)
   }
 

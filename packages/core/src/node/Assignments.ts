@@ -1,11 +1,14 @@
-/** What the metadata image says to one replica: its assignment, as the machine takes it. */
+/** Derives a replica's assignment, the input to its state machine, from the metadata image. */
 import type { MetadataImage, PartitionImage } from "../metadata/MetadataImage.ts"
 import { NO_NODE, pendingOf } from "../metadata/Move.ts"
 import { countedReplicas, learners } from "../metadata/Replicas.ts"
 import { storesRecords } from "../metadata/SickNodes.ts"
 import type { Assignment } from "../replication/Assignment.ts"
 
-/** `min.insync.replicas` cannot ask for more replicas than the partition has, or is on its way to: one that was lost counts. */
+/**
+ * Caps `min.insync.replicas` at the size of the current or target replica set, whichever is larger. A lost replica
+ * still counts.
+ */
 const minInSyncOf = ({ replicas, target }: PartitionImage, configured: number): number =>
   Math.min(configured, Math.max(replicas.length, target.length))
 
@@ -27,13 +30,16 @@ export const assignmentOf = (
     pending: pendingOf(partition) === NO_NODE ? undefined : pendingOf(partition),
     minInSync: minInSyncOf(partition, minInSync),
     isr: partition.isr,
-    // Rule 19: not in an epoch from before this process.
+    // Rule 19: never lead an epoch that started before this process registered.
     mayLead:
       broker !== undefined && broker.incarnation === self.incarnation && partition.electedAt > broker.registeredAt
   }
 }
 
-/** A fence changes the in-sync sets of thousands of partitions, which is no news to their replicas. */
+/**
+ * Returns whether two partition images give the same assignment. In-sync sets are ignored: a fence changes thousands of
+ * them, and replicas need not know.
+ */
 export const isPlacedAlike = (a: PartitionImage, b: PartitionImage): boolean =>
   a.leaderEpoch === b.leaderEpoch &&
   a.configVersion === b.configVersion &&
@@ -41,6 +47,6 @@ export const isPlacedAlike = (a: PartitionImage, b: PartitionImage): boolean =>
   a.directories === b.directories &&
   a.adding === b.adding
 
-/** Nodes that are in sync with no leader: fenced or sick. */
+/** Returns the nodes that cannot be in any in-sync set, because they are fenced or unhealthy. */
 export const fencedIn = ({ brokers }: MetadataImage): ReadonlySet<number> =>
   new Set([...brokers.values()].filter((broker) => !storesRecords(broker)).map(({ nodeId }) => nodeId))

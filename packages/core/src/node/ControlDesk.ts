@@ -1,9 +1,10 @@
 /**
- * A node's side of the controller, and the controller itself while this node leads the metadata log: registration and
- * heartbeats, promises, hand-overs, operators' orders. It decides nothing: it carries between the machines.
+ * Connects a node to the controller, and drives the controller itself while this node leads the metadata log. It
+ * handles registration, heartbeats, promises, leadership transfers and admin requests. It makes no decisions of its
+ * own; it only routes messages between the state machines.
  *
- * **Driving it** `applied` after each metadata entry, `termOpened` when the first entry of the own term is; `pump` after any
- * input, `tick` at `nextDeadline`.
+ * **Usage** Call `applied` after each metadata entry, and `termOpened` once the first entry of this node's term is
+ * applied. Call `pump` after any input, and `tick` at `nextDeadline`.
  */
 import type { Prng } from "../base/Prng.ts"
 import { Controller } from "../controller/Controller.ts"
@@ -33,41 +34,49 @@ import { TopicWatch } from "./TopicWatch.ts"
 
 export type { LogOrder } from "./Orders.ts"
 
-/** `result` is undefined with an error: the command was not applied here, as far as this node knows. */
+/**
+ * Receives the result of a proposal. On an error, `result` is null: as far as this node knows, the command was not
+ * applied.
+ */
 export type Proposed = (errorCode: ErrorCode, result: CommandResult | null) => void
 
 export interface DeskPorts extends OrderPorts {
   readonly term: () => number
-  /** While this node leads the metadata log: when it asked the question by which a majority last confirmed that. */
+  /**
+   * On the metadata leader, returns the send time of the last request with which a majority confirmed its leadership.
+   */
   readonly confirmedMs: () => number
   readonly image: () => MetadataImage
-  /** On this node only, which leads. */
+  /** Proposes a command on this node, which must be the leader. */
   readonly proposeHere: (command: Command, ended: Proposed) => void
-  /** Wherever the leader is. */
+  /** Proposes a command, forwarding it to the leader if necessary. */
   readonly propose: (command: Command, ended: Proposed) => void
   readonly replicas: {
     readonly news: boolean
     readonly reports: () => ReadonlyArray<PartitionReport>
-    /** Everything is news again. */
+    /** Marks all reports to be sent again. */
     readonly reportAll: () => void
     readonly leads: (topicId: string, partition: number) => boolean
     readonly promise: (topicId: string, partition: number, epoch: number, reply: PromiseReply) => boolean
     readonly handOver: (topicId: string, partition: number, epoch: number, target: number) => void
   }
-  /** How nodes find each other (`Acquaintance`). */
+  /** Passes a message to peer discovery (`Acquaintance`). */
   readonly acquaint: (from: number, message: AcquaintanceMessage) => void
-  /** Where clients find this node. */
+  /** The endpoints and rack that this node advertises to clients. */
   readonly registration: Pick<RegisterNode, "endpoints" | "rack">
 }
 
 export interface DeskOptions {
   readonly heartbeatMs: number
   readonly sessionMs: number
-  /** The controller gives a node's partitions to others so long after it has missed its connection. */
+  /** How long after losing a node's connection the controller moves its leaderships to other nodes. */
   readonly disconnectedMs: number
-  /** How long a promise waits for the metadata that it refers to (rule 11). */
+  /** How long a promise request waits for the metadata that it is based on (rule 11). */
   readonly promiseWaitMs: number
-  /** Ids of this process begin here: an answer to a process before it must not be taken for one to this. */
+  /**
+   * The first request id of this process, so that a response to an earlier process is never mistaken for a response to
+   * this one.
+   */
   readonly firstId: number
 }
 
@@ -87,24 +96,26 @@ export class ControlDesk {
   readonly #options: DeskOptions
   readonly #ports: DeskPorts
   #nextHeartbeatMs: number
-  /** Who got the last heartbeat: another one gets the next at once. */
+  /** The node that got the last heartbeat. A new controller gets a heartbeat immediately. */
   #beatsTo = -1
   readonly #contact: ControllerContact
   readonly #disk: OwnDisk
-  /** The controller, and its term, that has been told everything or is being told. */
+  /** The controller and term that the full set of reports was sent, or is being sent, to. */
   #toldTo = ""
-  /** It listens: news need not wait for the next heartbeat. */
+  /**
+   * Whether the controller accepts heartbeats, so that new reports can be sent without waiting for the next interval.
+   */
   #isHeard = true
   #registering = false
   #waiting: Array<WaitingPromise> = []
   readonly #answers = new Map<number, Array<PromiseAnswer>>()
   readonly #orders: Orders
   readonly #topics: TopicWatch
-  /** Another process has this node's id, or its disk is an old copy: it must end (rule 20). */
+  /** Whether the node must exit, because another process has its id or its disk is an old copy (rule 20). */
   refused = false
-  /** The node asks to be let go: its leaderships move away. */
+  /** Whether the node is asking to shut down, which moves its leaderships away. */
   wantsToStop = false
-  /** The controller has moved away what could be moved. */
+  /** Whether the controller has moved every leadership that it could. */
   mayStop = false
 
   constructor(host: NodeHost, options: DeskOptions, controller: ControllerOptions, random: Prng, ports: DeskPorts) {
@@ -119,35 +130,41 @@ export class ControlDesk {
     this.#topics = new TopicWatch(host, options.firstId, { image: ports.image, leads: ports.replicas.leads })
   }
 
-  /** Rule 25: out of reach of the controller for a session, a node takes no produce. */
+  /**
+   * Whether the node has been out of contact with the controller for a session timeout. It then rejects produce
+   * requests (rule 25).
+   */
   get lostController(): boolean {
     return this.#contact.isLost(this.#host.nowMs(), this.#ports.image().offset) || this.cannotFollow
   }
 
-  /** A full or stalled disk keeps this node's metadata out of date. */
+  /** Whether a full or stalled disk keeps this node's metadata out of date. */
   get cannotFollow(): boolean {
     return this.#disk.problem !== undefined && this.#disk.isBehind(this.#host.nowMs())
   }
 
-  /** This node's disk has become full, stalled or healthy. */
+  /** Reports that this node's disk has become full, stalled or healthy. */
   diskChanged(problem: DiskProblem | undefined): void {
     this.#disk.problem = problem
     this.#beat()
   }
 
-  /** Some of its partitions may be led by others by now: what it knows of their producers proves nothing. */
+  /**
+   * Whether other nodes may have taken over some of this node's partitions, so that its producer state may be out of
+   * date.
+   */
   get doubtsLeadership(): boolean {
     return this.#contact.isDoubtful(this.#host.nowMs(), this.#ports.image().offset)
   }
 
-  /** The image has this very process as a member. */
+  /** Whether this exact process is registered in the image. */
   get registered(): boolean {
     const { node, incarnation, directoryId } = this.#host
     const broker = this.#ports.image().brokers.get(node)
     return broker?.incarnation === incarnation && broker.directoryId === directoryId
   }
 
-  /** The entry that opens the term is applied: everything before it is, too. */
+  /** Activates the controller once the first entry of the term, and so every earlier entry, is applied. */
   termOpened(image: MetadataImage): void {
     this.#host.cover("controller activated")
     this.controller.activate(this.#host.nowMs(), image)
@@ -159,7 +176,7 @@ export class ControlDesk {
     this.reached(image)
   }
 
-  /** The image has moved: promises that waited for it are given. */
+  /** Handles the promise requests that were waiting for the image to advance this far. */
   reached(image: MetadataImage): void {
     this.#topics.moved()
     if (this.#waiting.length === 0) return
@@ -169,8 +186,8 @@ export class ControlDesk {
   }
 
   /**
-   * Carries what the controller wants done, a slice of it. True when there was something: pump again, and let others have their turn in
-   * between if you can.
+   * Carries out one batch of the controller's outputs. Returns true if there was work. In that case call it again,
+   * preferably after yielding to other tasks.
    */
   pump(): boolean {
     if (this.controller.active && !this.#ports.leads()) this.controller.deactivate()
@@ -256,7 +273,10 @@ export class ControlDesk {
     }
   }
 
-  /** Its own controller proves nothing to a node that slept: another one may lead the log by now. */
+  /**
+   * Returns the send time to echo in a heartbeat response. For this node's own heartbeat, that is capped at the last
+   * quorum confirmation: if the node was paused, another node may lead the metadata log by now.
+   */
   #askedMs(from: number, askedMs: number): number {
     return from === this.#host.node ? Math.min(askedMs, this.#ports.confirmedMs()) : askedMs
   }
@@ -265,7 +285,7 @@ export class ControlDesk {
     const nowMs = this.#host.nowMs()
     if (incarnation !== this.#host.incarnation) return
     if (answer._tag === "Accepted") {
-      // Others lead in place of a node that is fenced.
+      // A fenced node does not count as in contact, because other nodes have taken over its partitions.
       if (!answer.fenced) this.#contact.answered(nowMs, askedMs ?? nowMs, metadataOffset)
       this.#disk.answered(nowMs, metadataOffset, knowsDisks)
       if (this.cannotFollow) for (const one of this.#disk.movable) this.#resign(one, one.epoch + 1)
@@ -274,16 +294,20 @@ export class ControlDesk {
       return
     }
     if (answer.reason === "newer-incarnation") this.refused = true
-    // What came with the heartbeat was not read.
+    // The reports in the rejected heartbeat were not processed, so send them all again.
     this.#toldTo = ""
     this.#isHeard = false
-    // It leads the log and is about to begin: nobody hears of this node before that.
+    // Retry soon: the metadata leader is about to activate its controller, which knows nothing from this node until
+    // then.
     this.#nextHeartbeatMs = Math.min(this.#nextHeartbeatMs, nowMs + this.#options.heartbeatMs / 4)
   }
 
   // --- promises
 
-  /** Rule 11: answered only once everything that the controller had applied is applied here, or not at all. */
+  /**
+   * Handles a promise request. The node promises only once it has applied all the metadata that the controller had
+   * (rule 11).
+   */
   #asked(from: number, request: PromiseRequest): void {
     if (request.metadataOffset <= this.#ports.image().offset) return this.#promise(from, request)
     this.#host.cover("promise waits for metadata")
@@ -292,7 +316,10 @@ export class ControlDesk {
     if (this.#waiting.length < WAITING_MAX) this.#waiting.push({ from, request, expiresMs })
   }
 
-  /** A promise ends a leadership at once, before it is durable. It is safe at any time because no election counts it. */
+  /**
+   * Gives up leadership by making a promise, which takes effect before it is durable. This is always safe, because no
+   * election counts this promise.
+   */
   #resign({ topicId, partition }: Pick<PartitionReport, "topicId" | "partition">, epoch: number): void {
     const { replicas } = this.#ports
     if (replicas.leads(topicId, partition)) replicas.promise(topicId, partition, epoch, () => {})
@@ -322,7 +349,7 @@ export class ControlDesk {
 
   // --- heartbeats
 
-  /** True when something was sent. */
+  /** Sends a heartbeat or a registration. Returns whether anything was sent. */
   #beat(): boolean {
     const { node, incarnation, directoryId, nowMs } = this.#host
     this.#nextHeartbeatMs = nowMs() + this.#options.heartbeatMs
@@ -349,7 +376,10 @@ export class ControlDesk {
     return true
   }
 
-  /** Everything for a controller that begins; afterwards what is new, and a little of the rest, since a heartbeat may be lost. */
+  /**
+   * Returns the reports for a heartbeat. A new controller gets all of them. After that it gets the changes, plus a few
+   * repeats in case a heartbeat was lost.
+   */
   #reportsFor(controller: number): ReadonlyArray<PartitionReport> {
     const { replicas } = this.#ports
     const toldTo = `${controller}/${this.#ports.term()}`
@@ -362,7 +392,8 @@ export class ControlDesk {
     if (this.#registering || this.#ports.leader() === undefined) return false
     const { node, incarnation, directoryId } = this.#host
     const image = this.#ports.image()
-    // It has left, and only waits until nobody counts on its vote; unless a command that was decided early has given it a replica.
+    // The node has left and is only waiting to be removed as a voter. It registers again only if a command decided
+    // earlier has given it a replica.
     if (standingOf(image, node) === "gone" && replicasOn(image, node) === 0) return false
     this.#registering = true
     const { endpoints, rack } = this.#ports.registration
@@ -376,12 +407,15 @@ export class ControlDesk {
 
   // --- operators
 
-  /** Answered in any case: without an error when the cluster will do it, whoever is its controller. */
+  /**
+   * Submits an admin request, and always calls back. Success means that the cluster will carry it out, even if the
+   * controller changes.
+   */
   order(order: OperatorOrder, answer: OrderAnswered): void {
     this.#orders.carry(order, answer)
   }
 
-  /** Calls `done` when every leader of the topic serves it, or with false after `timeoutMs`. */
+  /** Calls `done` with true when all of the topic's leaders are serving, or with false after `timeoutMs`. */
   awaitServing(topicId: string, timeoutMs: number, done: (serves: boolean) => void): void {
     this.#topics.wait(topicId, timeoutMs, done)
   }
@@ -393,7 +427,7 @@ export class ControlDesk {
     if (this.controller.active) this.controller.disconnected(this.#host.nowMs(), peer)
   }
 
-  /** The process of the peer has ended. */
+  /** Reports that the peer's process has exited. */
   gone(peer: number): void {
     if (this.controller.active) this.controller.gone(this.#host.nowMs(), peer)
   }
@@ -405,7 +439,7 @@ export class ControlDesk {
     this.#orders.tick(nowMs)
     this.#topics.tick(nowMs)
     if (nowMs >= this.#nextHeartbeatMs) {
-      // A registration on its way through a controller that died is given up, and made again.
+      // Retry any registration in flight, in case it was sent to a controller that has failed.
       this.#registering = false
       this.#beat()
     }

@@ -1,29 +1,33 @@
 /**
- * Whether this node is in touch with the controller (replication rule 25). Out of touch, another node may lead what this one believes to
- * lead, so it takes no records.
+ * Tracks whether this node is in contact with the controller (rule 25). A node that is out of contact accepts no
+ * records, because other nodes may have taken over its partitions.
  *
- * An answer proves that the controller counted on this node when the *question* left: one that slept finds old answers in its sockets.
- * And whoever comes back has missed decisions: it is in touch again when its metadata has reached the place where the controller was.
+ * A heartbeat response proves contact only as of when the *request* was sent, because a node that was paused finds old
+ * responses in its sockets. A node that regains contact has also missed decisions, so it counts as in contact only once
+ * its metadata reaches the controller's offset.
  *
- * Others may lead before that: a controller that misses a node's connection, or the node that replaces a silent controller, does not wait
- * for the end of its session. Nothing is lost by that, since a quorum no longer follows here. But from then on it is doubtful whether this
- * node knows all that its clients have done.
+ * Other nodes may take over before the session expires: a controller does not wait that long if it loses the node's
+ * connection, or if it replaces that node as controller. No data is lost, because the old leader no longer has a
+ * quorum. But from then on, the old leader may not know everything that its clients have done.
  */
 export class ControllerContact {
   readonly #sessionMs: number
   readonly #doubtMs: number
   #provenMs: number
-  /** The metadata that was missed ends here. */
+  /** The end offset of the metadata that was missed while out of contact. */
   #missedEnd = 0
 
-  /** `doubtMs`: so long after its last sign of life another node leads in its place at the earliest. */
+  /** `doubtMs` is the shortest time after this node's last heartbeat at which another node can take over. */
   constructor(sessionMs: number, doubtMs: number, nowMs: number) {
     this.#sessionMs = sessionMs
     this.#doubtMs = doubtMs
     this.#provenMs = nowMs - 2 * sessionMs
   }
 
-  /** `metadataOffset`: what the controller had applied when it answered the question of `askedMs`. Not for a node that is fenced. */
+  /**
+   * Records a response to the heartbeat sent at `askedMs`. `metadataOffset` is the controller's applied offset. Do not
+   * call this while the node is fenced.
+   */
   answered(nowMs: number, askedMs: number, metadataOffset: number): void {
     if (askedMs <= this.#provenMs) return
     if (this.#isSilent(nowMs)) this.#missedEnd = metadataOffset
@@ -34,7 +38,7 @@ export class ControllerContact {
     return this.#isSilent(nowMs) || appliedOffset < this.#missedEnd
   }
 
-  /** Another node may lead by now. */
+  /** Returns whether another node may have taken over by now. */
   isDoubtful(nowMs: number, appliedOffset: number): boolean {
     return nowMs - this.#provenMs > this.#doubtMs || this.isLost(nowMs, appliedOffset)
   }

@@ -1,10 +1,11 @@
 /**
- * Frames for replicas that this node does not hold yet: the leader of a new partition has read the metadata first. Its first frame
- * asks and brings nothing, so it costs little to keep, and a partition that waited for the leader to ask again would answer its first
- * acks=all half a second late.
+ * A buffer for append requests that arrive before this node has created the replica, because the leader of a new
+ * partition applied the metadata first. The leader's first request is a probe without records, so it is cheap to keep.
+ * Waiting for the leader to retry would delay the partition's first `acks=all` response by half a second.
  *
- * The newest of each partition, for as long as the leader would wait for an answer. A frame that comes out late or for another life
- * of the replica is the machine's to judge. Bounded: what is beyond it is forgotten, and the leader asks again.
+ * The buffer keeps the latest request per partition, for as long as the leader would wait for a response. The replica's
+ * state machine rejects a request that is stale or meant for an earlier assignment. The buffer is bounded; if a request
+ * is dropped, the leader retries.
  */
 import type { Frame, ReplicaMessage } from "../replication/Frame.ts"
 
@@ -28,7 +29,7 @@ export class EarlyFrames<D> {
     return this.#frames.size
   }
 
-  /** Frames with records are not kept: their memory is the receiver's. */
+  /** Buffers a request. Requests with records are not kept, because their memory belongs to the receive path. */
   keep(nowMs: number, key: string, message: ReplicaMessage<D>): void {
     for (const [old, { untilMs }] of this.#frames) {
       if (untilMs > nowMs && this.#frames.size < FRAMES_MAX) break

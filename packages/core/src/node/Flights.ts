@@ -1,9 +1,11 @@
 /**
- * When replicas may speak to a peer. What all of them have for it leaves together, as one flight, and while `FLIGHTS_MAX` flights with
- * records are not answered, what comes up joins the next one: so each flight is as large as the peer's disk is slow, and a record
- * among many costs little more than its bytes. Who has nothing on the way sends at once.
+ * Flow control for replication to each peer. Everything that the replicas have for a peer is sent together, as one
+ * in-flight request. While `FLIGHTS_MAX` requests with records are unacknowledged, new data accumulates for the next
+ * request. Requests therefore grow as the peer's disk slows down, which makes the overhead per record small. If nothing
+ * is in flight, data is sent immediately.
  *
- * No answer is waited for longer than `WAIT_MS_MAX`: a frame may be lost, and the others are not to wait until it is sent again.
+ * A request holds its slot for at most `WAIT_MS_MAX`, because an append may be lost and other partitions should not
+ * wait for its retry.
  */
 import { empty } from "../base/Lists.ts"
 import type { Point } from "../replication/Point.ts"
@@ -11,7 +13,10 @@ import type { Point } from "../replication/Point.ts"
 export const FLIGHTS_MAX = 2
 export const WAIT_MS_MAX = 50
 
-/** By its last frame with records: a peer makes durable what it received, in that order. */
+/**
+ * An in-flight request, tracked by its last append with records. That is enough because a peer persists appends in the
+ * order received.
+ */
 interface Flight<H> {
   readonly sender: H
   readonly end: Point
@@ -29,12 +34,14 @@ export class Flights<H> {
   readonly #leaving: Array<Peer<H>> = []
   readonly #isAwaited: (sender: H, peer: number, end: Point) => boolean
 
-  /** `isAwaited`: the peer has not confirmed the sender's log up to there, and may still do so. */
+  /** `isAwaited` returns whether the peer's acknowledgement of the sender's log up to `end` is still outstanding. */
   constructor(isAwaited: (sender: H, peer: number, end: Point) => boolean) {
     this.#isAwaited = isAwaited
   }
 
-  /** Whether something may be sent to the peer now. If so, everything up to `over` is one flight. */
+  /**
+   * Returns whether data may be sent to the peer now. If so, everything sent until the next `over` forms one request.
+   */
   mayLeave(nowMs: number, node: number): boolean {
     let peer = this.#peers.get(node)
     if (peer === undefined) {
@@ -54,12 +61,12 @@ export class Flights<H> {
     return true
   }
 
-  /** A frame with records up to `end` has joined the flight. */
+  /** Adds an append with records up to `end` to the current request. */
   sent(node: number, sender: H, end: Point): void {
     this.#peers.get(node)!.last = { sender, end }
   }
 
-  /** The flights that were begun are complete. */
+  /** Closes the requests that are being assembled. */
   over(nowMs: number): void {
     for (const peer of this.#leaving) {
       if (peer.last !== undefined)
@@ -70,7 +77,7 @@ export class Flights<H> {
     empty(this.#leaving)
   }
 
-  /** When something may leave for a peer that must wait now, if it answers nothing. */
+  /** Returns when a blocked peer can be sent to again, even if it never responds. */
   leavesAtMs(node: number): number {
     return this.#peers.get(node)?.unanswered[0]?.untilMs ?? Number.NEGATIVE_INFINITY
   }

@@ -1,12 +1,12 @@
 /**
- * Writes to the metadata log from any node: carried to whoever leads it, again after each change of the leader, until they are
- * applied or their time is over.
+ * Forwarding of metadata writes from any node to the leader of the metadata log. A write is sent again after each
+ * leader change, until it is applied or times out.
  *
- * Each command gets an id (`Command.commandId`), so that one which is sent again, or committed by a leader that died before it
- * answered, is applied once and answered with the result of that one time. The answer is passed on when this node's own image has
- * reached it: who wrote reads his own write.
+ * Each command gets an id (`Command.commandId`). A command that is resent, or was committed by a leader that failed
+ * before responding, is therefore applied once and always returns the same result. The caller gets the result only once
+ * this node's image includes the write, which gives read-your-writes consistency.
  *
- * A command whose time is over may still be applied. Not here: who leads, and what a command means.
+ * A command that has timed out may still be applied. This module does not track the leader or interpret commands.
  */
 import type { Command } from "../metadata/Command.ts"
 import type { CommandResult } from "../metadata/MetadataImage.ts"
@@ -15,24 +15,27 @@ import type { ForwardMessage } from "../peer/PeerMessage.ts"
 import type { Member } from "../raft/Entry.ts"
 import type { NodeHost } from "./NodeHost.ts"
 
-/** `endOffset`: behind the entry that applied it. */
+/** Receives the result of a write. `endOffset` is the offset after the entry that applied it. */
 export type Written = (errorCode: ErrorCode, result: CommandResult | null, endOffset: number) => void
 
 export interface ForwardingPorts {
   readonly leads: () => boolean
   readonly leader: () => Member | undefined
-  /** On this node, which leads. Ends with NOT_CONTROLLER when the command did not and will not get into the log. */
+  /**
+   * Writes on this node, which must be the leader. Fails with NOT_CONTROLLER if the command is not in the log and never
+   * will be.
+   */
   readonly writeHere: (command: Command, ended: Written) => void
   /** Calls `wake` once everything below `endOffset` is applied here. */
   readonly whenApplied: (endOffset: number, wake: () => void) => void
 }
 
 export interface ForwardingOptions {
-  /** Ids of this process begin here. */
+  /** The first request id of this process. */
   readonly firstId: number
-  /** Before a refused write is tried again, or one for which there was no leader. */
+  /** The delay before retrying a write that was rejected or found no leader. */
   readonly retryMs: number
-  /** Without an answer for so long a write is sent again. */
+  /** How long to wait for a response before sending a write again. */
   readonly answerMs: number
   readonly writesMax: number
 }
@@ -42,10 +45,10 @@ interface Write {
   readonly command: Command
   readonly expiresMs: number
   readonly answer: Written
-  /** Whom it was sent to last; undefined while it waits to be. */
+  /** The node that the write was last sent to, or undefined while it waits to be sent. */
   sentTo: Member | undefined
   retryMs: number
-  /** Applied somewhere; only this node's image is behind. */
+  /** Whether the leader has applied the write, so that it only waits for this node's image to catch up. */
   applied: boolean
 }
 
@@ -63,7 +66,7 @@ export class Forwarding {
     this.#next = options.firstId
   }
 
-  /** Writes that are under way. */
+  /** The number of writes in flight. */
   get pending(): number {
     return this.#writes.size
   }
@@ -84,7 +87,7 @@ export class Forwarding {
     write.sentTo = leader
     write.retryMs = this.#host.nowMs() + (leader === undefined ? retryMs : answerMs)
     if (this.#ports.leads()) {
-      // Not sent again while it is in this node's own log: what becomes of it is told.
+      // No retry timer is needed for a write to this node's own log, because its outcome is always reported.
       write.retryMs = Number.POSITIVE_INFINITY
       this.#ports.writeHere(write.command, (...outcome) => this.#ended(write.id, ...outcome))
     } else if (leader !== undefined) {
@@ -112,7 +115,7 @@ export class Forwarding {
       write.retryMs = this.#host.nowMs() + this.#options.retryMs
       return
     }
-    // A node that is not taken in gets no metadata any more: it would wait for ever.
+    // A node whose registration is rejected gets no more metadata, so it would wait forever.
     const isUnwanted = write.command._tag === "RegisterNode" && result?._tag === "Rejected"
     if (errorCode !== ErrorCode.NONE || isUnwanted) return this.#settle(write, errorCode, result, endOffset)
     write.applied = true
@@ -124,7 +127,7 @@ export class Forwarding {
     if (this.#writes.delete(write.id)) write.answer(errorCode, result, endOffset)
   }
 
-  /** Somebody leads the log whom the writes under way were not sent to. */
+  /** Resends the in-flight writes that were not sent to the new leader. */
   leaderChanged(): void {
     const leader = this.#ports.leader()
     if (leader === undefined) return

@@ -1,15 +1,15 @@
 /**
- * Whether the batches of a frame are what its headers say: whole, in their place, of an epoch that the leader may send, and with the
- * checksum that their producer gave them.
+ * Validation of the batches in an append request. Each batch must be complete, at the offsets that the request states,
+ * from an epoch that the leader may send, and match its producer's checksum.
  *
- * A follower believes its leader's decisions, not its memory, nor the wire between them: what is written here may be read to clients
- * one day, and would then be damaged on all replicas alike.
+ * A follower trusts its leader's decisions, but not the leader's memory or the network. Data written here may later be
+ * served to clients, and without this check all replicas would have the same corruption.
  */
 import { crc32c } from "../base/Crc32c.ts"
 import * as RecordBatch from "../record/RecordBatch.ts"
 import type { Batch, Frame } from "../replication/Frame.ts"
 
-/** Why the frame must not be taken, as a clause; undefined when it may. */
+/** Returns the reason to reject the request, as a clause for a log message, or undefined if the request is valid. */
 export const frameProblem = ({ batches, epoch }: Frame<Uint8Array>): string | undefined => {
   for (const batch of batches) {
     const problem = batchProblem(batch, epoch)
@@ -21,12 +21,12 @@ export const frameProblem = ({ batches, epoch }: Frame<Uint8Array>): string | un
 const batchProblem = (batch: Batch<Uint8Array>, leaderEpoch: number): string | undefined => {
   const { data, baseOffset, endOffset, epoch } = batch
   const isBatch = data.length >= RecordBatch.HEADER_BYTES && RecordBatch.magic(data, 0) === RecordBatch.MAGIC
-  if (!isBatch || RecordBatch.sizeInBytes(data, 0) !== data.length) return "is not whole"
+  if (!isBatch || RecordBatch.sizeInBytes(data, 0) !== data.length) return "is incomplete"
   if (RecordBatch.baseOffset(data, 0) !== baseOffset || RecordBatch.endOffset(data, 0) !== endOffset) {
-    return `says that it lies from ${RecordBatch.baseOffset(data, 0)} to ${RecordBatch.endOffset(data, 0)}`
+    return `has a header that gives offsets ${RecordBatch.baseOffset(data, 0)} to ${RecordBatch.endOffset(data, 0)}`
   }
   if (RecordBatch.partitionLeaderEpoch(data, 0) !== epoch || epoch > leaderEpoch) {
-    return `is of epoch ${RecordBatch.partitionLeaderEpoch(data, 0)}, which its leader did not say`
+    return `has epoch ${RecordBatch.partitionLeaderEpoch(data, 0)}, which does not match the leader's request`
   }
   const computed = crc32c(data, RecordBatch.CRC_START, data.length) >>> 0
   return computed === RecordBatch.crc(data, 0) >>> 0 ? undefined : "has a wrong checksum"

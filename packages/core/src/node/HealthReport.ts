@@ -1,8 +1,9 @@
 /**
- * What one node knows about its own health: its problems, and the partitions it leads that reject writes or are under-replicated.
+ * A node's health report: its problems, and the partitions that it leads that reject writes or are under-replicated.
  *
- * Kafka's protocol has no request for this. A node returns it from DescribeConfigs when a client asks for the key `HEALTH_KEY` by name:
- * one entry per item, each a JSON object. Other brokers return no entry for that key.
+ * Kafka's protocol has no request for this. A node returns the report from DescribeConfigs when a client asks for the
+ * key `HEALTH_KEY` by name, with one entry per item, each a JSON object. Other Kafka brokers return no entry for that
+ * key.
  */
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { HostedReplica } from "./HostedReplica.ts"
@@ -10,11 +11,14 @@ import type { Problem } from "./Problem.ts"
 
 export const HEALTH_KEY = "chronik.health"
 
-/** A follower that has lacked records for longer would delay writes noticeably if another replica stopped. */
+/**
+ * The maximum lag of a healthy follower. A follower that lags more would delay writes noticeably if another replica
+ * stopped.
+ */
 export const FOLLOWER_LAG_MS_MAX = 2_000
 
 export interface PartitionHealth {
-  /** A produce request with acks=all would fail or time out. */
+  /** Whether a produce request with acks=all would fail or time out. */
   readonly rejectsWrites: boolean
   /** Nodes that should hold the log and are down, lagging, or still waiting for their copy. */
   readonly behind: ReadonlyArray<number>
@@ -24,7 +28,10 @@ export type HealthItem =
   | ({ readonly item: "problem" } & Problem)
   | ({ readonly item: "partition"; readonly topic: string; readonly partition: number } & PartitionHealth)
 
-/** The leader's current view. The in-sync set in the metadata can be older by `replica.lag.time.max.ms`. */
+/**
+ * Returns the leader's current view of a partition. The in-sync set in the metadata can be up to
+ * `replica.lag.time.max.ms` older.
+ */
 export const partitionHealth = <D>(
   { replica, placed }: HostedReplica<D>,
   fenced: ReadonlySet<number>,
@@ -40,7 +47,8 @@ export const partitionHealth = <D>(
     if (progress.mode === "probe" || progress.match?.epoch !== replica.epoch) return false
     return progress.match.offset === replica.logEndOffset || nowMs - progress.lastCaughtUpMs <= FOLLOWER_LAG_MS_MAX
   }
-  // A lost replica is removed before its replacement is added. In between, only the target shows that one is missing.
+  // A lost replica is removed before its replacement is added. In between, only the target shows that a replica is
+  // missing.
   const isShort = countedReplicas(placed).length < placed.target.length
   const wanted = new Set([...placed.replicas, ...(isShort ? placed.target : [])])
   return {

@@ -1,4 +1,4 @@
-/** One replica on its node: its machine, its log, and what its controller is to be told of it. */
+/** A replica hosted on this node: its state machine, its log, and its reports for the controller. */
 import type { DeadlineHandle } from "../base/DeadlineHeap.ts"
 import type { PartitionReport } from "../controller/Messages.ts"
 import type { PartitionImage } from "../metadata/MetadataImage.ts"
@@ -7,69 +7,79 @@ import type { Discard, ReplicaWrite, SaveState } from "../replication/Output.ts"
 import type { Replica, SendPlan } from "../replication/Replica.ts"
 import type { ReplicaFailure } from "./ReplicaFailure.ts"
 
-/** What was read for a frame. */
+/** The batches read from the log for an append request. */
 export interface LogRead<D> {
   readonly batches: ReadonlyArray<Batch<D>>
   readonly bytes: number
-  /** To be called once when the batches have left, or are not needed. */
+  /** Call this once, when the batches have been sent or are no longer needed. */
   readonly release?: (() => void) | undefined
 }
 
 /**
- * The log behind a replica's machine and those who wait for it: the shell's part. Called in the order in which things became
- * true; must not call back into the machine.
+ * The I/O side of a replica (its shell): the log, and the requests that wait on it. Its methods are called in the order
+ * in which events occur, and must not call back into the state machine.
  */
 export interface ReplicaShell<D> {
   /**
-   * Puts a write into the write-ahead log, behind the ones before it, and changes the log accordingly. `Hosting.durable` is told
-   * when it, and everything before it, survives a crash.
+   * Appends a write to the write-ahead log and applies it to the partition's log. The shell calls `Hosting.durable`
+   * once this write and all earlier writes are durable.
    */
   readonly write: (sequence: number, write: ReplicaWrite<D>) => void
   /** See `Outbox.save`. */
   readonly save?: (discard: Discard, frame: Frame<D>) => SaveState
-  /** Below it only settled segment files have the log. Where a batch begins, never inside of one. */
+  /** Returns the offset below which the log exists only in segment files. It is always a batch boundary. */
   readonly tailOffset: () => number
   /**
-   * Whole batches of a plan. Undefined: not at once; the shell calls `Hosting.sendable` for the peer when they are at hand.
+   * Reads whole batches for a send plan. Returns undefined if they are not available yet; the shell then calls
+   * `Hosting.sendable` for the peer once they are.
    */
   readonly read: (plan: SendPlan) => LogRead<D> | undefined
-  /** What follows from the records before the log start (rules 7 and 22). */
+  /** Returns the state derived from the records before the log start offset (rules 7 and 22). */
   readonly startState: () => Uint8Array | undefined
-  /** `epoch`: in which it was learned; `leads`: by the leader itself. */
+  /**
+   * Reports a new high watermark. `epoch` is the epoch in which it was learned, and `leads` is whether this replica was
+   * the leader.
+   */
   readonly committed: (offset: number, epoch: number, leads: boolean) => void
-  /** The leader's: a majority holds durably that records below are gone. Who waits for DeleteRecords up to there is answered. */
+  /**
+   * Reports, on the leader, that a majority has durably stored this log start offset. DeleteRecords requests up to it
+   * can complete.
+   */
   readonly logStartHeld?: (offset: number) => void
   readonly leads: (epoch: number) => void
-  /** The leader's own marker is committed (rule 23). */
+  /** Reports that the leader's epoch start record is committed (rule 23). */
   readonly epochCommitted: (epoch: number) => void
-  /** Who waits in `epoch` has failed (rule 5). */
+  /** Reports that the replica has left `epoch`. All requests waiting in that epoch must fail (rule 5). */
   readonly leftEpoch: (epoch: number) => void
   readonly confirmed: (epoch: number, configVersion: number) => void
-  /** A hand-over was given up: the leader takes appends again. */
+  /** Reports that a leadership transfer was aborted, so the leader accepts appends again. */
   readonly goesOn?: () => void
   /**
-   * The replica has failed; `defect` is what its code threw, if anything. May call `Hosting.fail`. Without this member an exception goes
-   * to the caller of `Hosting`.
+   * Reports that the replica has failed. `defect` is the exception that its code threw, if any. The handler may call
+   * `Hosting.fail`. If there is no handler, the exception propagates to the caller of `Hosting`.
    */
   readonly failed?: (failure: ReplicaFailure, defect?: unknown) => void
-  /** From this metadata offset on the node no longer holds this replica: nothing of its log is read again. */
+  /** Reports that the node no longer hosts this replica as of metadata offset `at`. Its log is never read again. */
   readonly dropped: (at: number) => void
 }
 
 export class HostedReplica<D, S extends ReplicaShell<D> = ReplicaShell<D>> {
   readonly replica: Replica<D>
   readonly shell: S
-  /** What the metadata said when it was last told to the machine. */
+  /** The partition's metadata as last passed to the state machine. */
   placed: PartitionImage | undefined
-  /** The epoch that it leads, as its events tell it in their order; the machine itself may be further. */
+  /**
+   * The epoch that the replica leads, according to the events handled so far. The state machine itself may be further
+   * ahead.
+   */
   leads: number | undefined
-  /** By kind: the newest of each, repeated with each heartbeat until the epoch ends. */
+  /** The latest report of each kind. Heartbeats repeat them until the epoch ends. */
   readonly reports = new Map<string, PartitionReport>()
-  /** Of its machine, in the heap of its `Hosting`. */
+  /** The state machine's deadline in the timer heap of its `Hosting`. */
   deadline: DeadlineHandle<HostedReplica<D, S>> | undefined
-  /** It has had an input since that was looked at. */
+  /** Whether the replica has had an input since its deadline was last checked. */
   isTouched = false
-  /** The node no longer holds it; what still comes for it is nobody's. */
+  /** Whether the node no longer hosts the replica. Later inputs for it are ignored. */
   dropped = false
   failure: ReplicaFailure | undefined
 

@@ -1,18 +1,21 @@
 /**
- * The replicas of one node: which it holds, what the metadata says to each, what they say to others and to the controller.
+ * The replica manager of a node. It tracks which replicas the node hosts, gives them their assignments, and routes
+ * their messages to peers and the controller.
  *
- * Between the metadata image and the machines of `core/replication`: it makes and ends replicas, turns images into
- * assignments, keeps promises that outlive their replica, sends what the leaders here have for their followers, and collects
- * reports. It decides nothing about replication, and holds no byte of a log: that is the `ReplicaShell` behind each replica.
+ * It sits between the metadata image and the state machines in `core/replication`. It creates and drops replicas, turns
+ * images into assignments, keeps promises that outlive a replica, sends the leaders' data to their followers, and
+ * collects reports. It makes no replication decisions and holds no log data; each replica's `ReplicaShell` owns its
+ * log.
  *
- * **A log is bound to the metadata offset at which it began or was dropped** (`since`): after a restart old entries are applied
- * again, and a removal that was undone later must not drop the log, nor an old creation bring back one that was dropped. A log
- * that began before its node was added goes: a snapshot has passed over its removal, and others may have forgotten tombstones that it lacks.
+ * **Each log is tied to the metadata offset at which it was created or dropped** (`since`). A restart replays old
+ * entries, so a removal that was later undone must not drop the log, and an old creation must not revive a dropped log.
+ * A log that predates the addition of its node is dropped: a snapshot has skipped its removal, and other replicas may
+ * have compacted away tombstones that it lacks.
  *
- * **Whatever a machine or its shell throws fails that replica only** (`fail`), whichever input caused it.
+ * **An exception from a state machine or its shell fails only that replica** (`fail`), whichever input caused it.
  *
- * **Driving it** hand in inputs in their order (`applied`, `receive`, `durable`, …), then call `pump`: it handles what the
- * machines have said and sends what can be sent, in slices. One timer for `nextDeadline`, which calls `tick` and `pump`.
+ * **Usage** Pass in the inputs in order (`applied`, `receive`, `durable`, …), then call `pump`, which handles the state
+ * machines' events and sends a bounded amount of data. Set one timer for `nextDeadline` that calls `tick` and `pump`.
  */
 
 import { assert } from "../base/Assert.ts"
@@ -42,39 +45,54 @@ export type PromiseReply = (
 
 export interface HostingPorts<D, S extends ReplicaShell<D>> {
   /**
-   * The log of a replica as it is here. `anew`: what a former life of it left on disk is no longer its own.
-   * Undefined: the log cannot be created. The node then has no replica, and asks again when the partition changes.
+   * Opens a replica's local log. If `anew` is set, data left on disk by an earlier assignment is discarded. Returns
+   * undefined if the log cannot be created; the node then has no replica, and tries again when the partition changes.
    */
   readonly open: (
     topic: TopicImage,
     partition: PartitionImage,
     anew: boolean
   ) => { readonly shell: S; readonly recovered: RecoveredReplica } | undefined
-  /** The replica is complete, and its shell may be called from now on. */
+  /** Called when the replica is fully constructed. Its shell may be called from then on. */
   readonly opened: (hosted: HostedReplica<D, S>) => void
-  /** The metadata offset at which the log that the disk held at the start began or was dropped; 0 when nothing says so. */
+  /**
+   * Returns the metadata offset at which the log found on disk at startup was created or dropped, or 0 if none is
+   * recorded.
+   */
   readonly since: (topicId: string, partition: PartitionImage) => number
-  /** The node was added to an existing partition: the log begins at this metadata offset. To be noted before anything in it. */
+  /**
+   * Called when the node is added to an existing partition at this metadata offset. The offset must be stored before
+   * anything else in the log.
+   */
   readonly began: (hosted: HostedReplica<D, S>, at: number) => void
-  /** The log was dropped at this metadata offset. Its promise stays (rule 11). */
+  /** Called when the log is dropped at this metadata offset. Its promise is kept (rule 11). */
   readonly ended: (topicId: string, partition: number, at: number) => void
-  /** `sent`: to be called once when the message has left, or will not. */
+  /** Sends a message. Must call `sent` once, when the message has been sent or discarded. */
   readonly send: (message: ReplicaMessage<D>, sent: (() => void) | undefined) => void
-  /** False: what is sent to the peer now is lost, so it waits. `pump` when that changes. */
+  /**
+   * Returns whether the peer is reachable. If not, data is held back because it would be lost. Call `pump` when this
+   * changes.
+   */
   readonly reaches?: (peer: number) => boolean
-  /** `min.insync.replicas` as it is in force for the topic. */
+  /** Returns the effective `min.insync.replicas` of the topic. */
   readonly minInSync: (topic: TopicImage) => number
 }
 
-/** Frames without records that a peer is sent in one `pump`: when a node dies or comes back, every leader has a question for it. */
+/**
+ * The maximum number of empty append requests (probes) per peer in one `pump`. When a node fails or recovers, every
+ * leader probes it.
+ */
 export const QUESTIONS_MAX = 256
 
 export const partitionKey = (topicId: string, partition: number): string => `${topicId}/${partition}`
 
 export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
-  /** By `partitionKey`. */
+  /** Keyed by `partitionKey`. */
   readonly hosted = new Map<string, HostedReplica<D, S>>()
-  /** The same by topic and number, and by machine: looked up several times for each record that is replicated. */
+  /**
+   * Indexes of `hosted` by topic and partition, and by state machine. They are used several times per replicated
+   * record.
+   */
   readonly #byTopic = new Map<string, Map<number, HostedReplica<D, S>>>()
   readonly #byMachine = new Map<Replica<D>, HostedReplica<D, S>>()
   readonly #host: NodeHost
@@ -83,22 +101,31 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
   readonly #ports: HostingPorts<D, S>
   /** Promises outlive the replica object (rule 11). */
   readonly #promised = new Map<string, number>()
-  /** Metadata offsets at which logs of this process began or ended, where that is not what the disk said at the start. */
+  /**
+   * The metadata offsets at which this process created or dropped logs. They override the offsets found on disk at
+   * startup.
+   */
   readonly #since = new Map<string, number>()
-  /** Dropped in this process, with the number of their last write: what the disk held at the start is no longer theirs. */
+  /**
+   * The replicas that this process has dropped, with their last write sequence. The data found on disk at startup no
+   * longer belongs to them.
+   */
   readonly #dropped = new Map<string, number>()
   #events: Array<readonly [Replica<D>, ReplicaEvent, epoch: number]> = []
   readonly #sendable = new Map<number, Set<HostedReplica<D, S>>>()
-  /** Peers that were sent nothing, and said nothing, since `disconnected`: each of their connections tells of its end. */
+  /**
+   * Peers with no traffic in either direction since `disconnected`. This avoids repeated work, because each of a peer's
+   * connections reports its own close.
+   */
   readonly #unasked = new Set<number>()
-  /** By peer, in the last `pump`. */
+  /** The number of probes sent to each peer in the last `pump`. */
   readonly #questions = new Map<number, number>()
   readonly #flights = new Flights<HostedReplica<D, S>>(({ replica }, peer, end) => replica.isAwaited(peer, end))
   readonly #promises = new Map<string, Array<{ readonly epoch: number; readonly reply: PromiseReply }>>()
   readonly #early: EarlyFrames<D>
   readonly #timers: ReplicaTimers<D, S>
   readonly #telling = new Telling<HostedReplica<D, S>>(() => this.hosted.values())
-  /** A replica has failed or was repaired since the last `pump`. */
+  /** Whether a replica has failed or been repaired since the last `pump`. */
   #healthChanged = false
   #image: MetadataImage
   fenced: ReadonlySet<number>
@@ -137,7 +164,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     if (topic.size === 0) this.#byTopic.delete(topicId)
   }
 
-  // --- what the metadata says
+  // --- metadata changes
 
   applied(image: MetadataImage, delta: MetadataDelta): void {
     const before = this.#image.brokers
@@ -158,12 +185,13 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const reconfigured = delta.brokerConfigsChanged ? image.topics() : delta.topicConfigsChanged
     for (const topic of reconfigured) for (const p of topic.partitions) this.#assign(topic, p)
     if (delta.brokersChanged) this.#greetReturned(before, image)
-    // The own registration decides what may be led (rule 19). Where learners live is among the partitions that have changed.
+    // This node's own registration determines which partitions it may lead (rule 19). Changes to learners' directories
+    // were already handled as partition changes.
     if (image.brokers.get(this.#self.node) === before.get(this.#self.node)) return
     for (const topic of image.topics()) for (const p of topic.partitions) this.#place(topic, p, true)
   }
 
-  /** The image is another one altogether: the start, or a snapshot from the leader. */
+  /** Handles a complete replacement of the image, at startup or by a snapshot from the leader. */
   restored(image: MetadataImage): void {
     this.#image = image
     this.fenced = fencedIn(image)
@@ -180,7 +208,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     if (mine < 0) return this.#drop(topic.topicId, partition.partition)
     const before = this.hosted.get(key)
     const since = this.#since.get(key) ?? this.#ports.since(topic.topicId, partition)
-    // A log that began or ended later than this (replayed) entry knows of: not this entry's to touch.
+    // The log was created or dropped after this replayed entry, so the entry must not affect it.
     if (since > this.#image.offset) return
     this.#since.set(key, since)
     let hosted = before ?? this.#open(topic, partition)
@@ -222,7 +250,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const key = partitionKey(topicId, partition)
     const hosted = this.hosted.get(key)
     if (hosted === undefined) return
-    // Replayed after a restart: this removal was undone before the log that is here began.
+    // This removal is being replayed after a restart, and was undone before the current log was created.
     if ((this.#since.get(key) ?? 0) > this.#image.offset) return
     this.#remove(hosted)
     this.#telling.forget(hosted)
@@ -247,7 +275,10 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   // --- failures
 
-  /** The one way for a replica to fail: see `ReplicaFailure`. The controller replaces it. `pump` afterwards. */
+  /**
+   * Marks a replica as failed, so that the controller replaces it. All failures go through here; see `ReplicaFailure`.
+   * Call `pump` afterward.
+   */
   fail(hosted: HostedReplica<D, S>, failure: ReplicaFailure): void {
     if (hosted.dropped || !isWorse(failure, hosted.failure)) return
     hosted.failure = failure
@@ -257,21 +288,24 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     if (placed !== undefined) this.#followFailure(hosted, placed)
   }
 
-  /** The damage is gone. */
+  /** Clears a replica's failure after it was repaired. */
   repaired(hosted: HostedReplica<D, S>): void {
     hosted.failure = undefined
     this.#healthChanged = true
     this.#report(hosted, hosted.replica.epoch, { _tag: "Offline", reason: "repaired", replica: "repaired" })
   }
 
-  /** Also for each assignment: the controller takes the report under the current config version only. */
+  /**
+   * Applies and reports a failure. It runs again for each assignment, because the controller accepts the report only
+   * under the current config version.
+   */
   #followFailure(hosted: HostedReplica<D, S>, partition: PartitionImage): void {
     hosted.replica.setStopped(mustStop(hosted.failure, partition))
     this.#healthChanged = true
     this.#telling.news(hosted)
   }
 
-  /** Gives the replica an input. */
+  /** Runs an input against the replica, and fails the replica if it throws. */
   #guarded(hosted: HostedReplica<D, S>, input: () => void): void {
     this.touched(hosted)
     try {
@@ -287,16 +321,19 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.fail(hosted, brokenBy(defect))
   }
 
-  /** A damaged replica acknowledges only while the partition cannot commit without it. */
+  /**
+   * Returns whether to suppress acknowledgements. A damaged replica acknowledges only while the partition cannot commit
+   * without it.
+   */
   #isMuted({ failure, placed }: HostedReplica<D, S>): boolean {
     return failure !== undefined && placed !== undefined && isSpare(placed, this.#self.node)
   }
 
-  // --- outputs of the machines
+  // --- state machine outputs
 
   write(replica: Replica<D>, sequence: number, write: ReplicaWrite<D>): void {
     const hosted = this.#byMachine.get(replica)
-    assert(hosted !== undefined, "only a hosted replica writes")
+    assert(hosted !== undefined, "only a hosted replica may write")
     hosted.shell.write(sequence, write)
   }
 
@@ -314,7 +351,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#events.push([replica, event, replica.epoch])
   }
 
-  /** Handles the events and sends what may be sent now. True when there was something. */
+  /** Handles pending events and sends whatever may be sent now. Returns whether there was any work. */
   pump(): boolean {
     let any = this.#events.length > 0 || this.#healthChanged
     this.#healthChanged = false
@@ -328,7 +365,10 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     return any
   }
 
-  /** In their order; also after each metadata entry, so that what is told stands beside the image that it came from. */
+  /**
+   * Handles pending events in order. Also call this after each metadata entry, so that reports are paired with the
+   * image that caused them.
+   */
   handleEvents(): void {
     while (this.#events.length > 0) {
       const events = this.#events
@@ -365,13 +405,14 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
         return shell.epochCommitted(event.epoch)
       case "Confirmed":
         shell.confirmed(event.epoch, event.configVersion)
-        // Only a change of the replicas waits for it.
+        // The confirmation is urgent only if a replica change is waiting for it.
         if (event.configVersion === 0 && hosted.placed?.target.length === 0) return this.#telling.routine(hosted)
         return this.#telling.news(hosted)
       case "InSync":
       case "CaughtUp":
         return this.#telling.news(hosted)
-      // Whoever asked for the promise knows of it: it is news only where he has died.
+      // Not urgent: the controller that requested the promise already knows, so the report matters only after a
+      // failover.
       case "PromiseAhead":
         return this.#telling.routine(hosted)
       case "Quorum":
@@ -384,7 +425,8 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
       case "Promised":
         return this.#answerPromises(hosted, event.epoch, event.position)
       case "Forgot":
-        // A learner may have started again, empty, since it acknowledged that; and it counts for nothing.
+        // Ignore this on a learner. It may have restarted from an empty log since that acknowledgement, and it counts
+        // toward no quorum.
         if (hosted.placed?.adding.includes(this.#self.node) !== false) return
         return this.fail(hosted, forgot(event.acknowledged.offset))
       case "Sendable":
@@ -392,14 +434,14 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     }
   }
 
-  /** Something may be sent to `peer`: `pump` looks. */
+  /** Marks the replica as having data for `peer`, to be sent by the next `pump`. */
   sendable(hosted: HostedReplica<D, S>, peer: number): void {
     const replicas = this.#sendable.get(peer)
     if (replicas === undefined) this.#sendable.set(peer, new Set([hosted]))
     else replicas.add(hosted)
   }
 
-  /** What all replicas have for a peer follows each other, so that it travels together. */
+  /** Sends pending data peer by peer, so that all appends for one peer travel together. */
   #sendAll(): boolean {
     let any = false
     for (const [peer, replicas] of this.#sendable) {
@@ -448,12 +490,15 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#early.keep(this.#host.nowMs(), partitionKey(message.topicId, message.partition), message)
   }
 
-  /** All writes of the replica up to `sequence` survive a crash. One that has been dropped meanwhile hears nothing of it. */
+  /** Reports that the replica's writes up to `sequence` are durable. Ignored if the replica has been dropped. */
   durable(hosted: HostedReplica<D, S>, sequence: number): void {
     if (!hosted.dropped) this.#guarded(hosted, () => hosted.replica.durable(this.#host.nowMs(), sequence))
   }
 
-  /** False: not hosted here, or stopped, in which case its position proves nothing. */
+  /**
+   * Asks a replica to promise `epoch`. Returns false if the replica is not hosted here, or has stopped, which makes its
+   * position unreliable.
+   */
   promise(topicId: string, partition: number, epoch: number, reply: PromiseReply): boolean {
     const hosted = this.get(topicId, partition)
     if (hosted === undefined || hosted.replica.stopped) return false
@@ -491,7 +536,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#guarded(hosted, () => hosted.replica.handOver(this.#host.nowMs(), target))
   }
 
-  /** What was sent to the node may be lost: every leader asks it anew where it is. */
+  /** Handles a broken connection. Messages to the node may have been lost, so every leader probes it again. */
   disconnected(node: number): void {
     if (this.#unasked.has(node)) return
     this.#unasked.add(node)
@@ -503,7 +548,9 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   // --- time and reports
 
-  /** The shell gave this replica an input of its own (an append): its deadline may be another one. */
+  /**
+   * Notes that the shell gave the replica an input directly, such as an append, which may have changed its deadline.
+   */
   touched(hosted: HostedReplica<D, S>): void {
     this.#timers.touched(hosted)
   }
@@ -512,7 +559,10 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#timers.tick(this.#host.nowMs())
   }
 
-  /** Deadlines of replicas within one `grainMs` are met together, at its end. */
+  /**
+   * Returns the next deadline. Replica deadlines are rounded up to a multiple of `grainMs`, so that nearby deadlines
+   * share one wakeup.
+   */
   nextDeadline(grainMs = 0): number {
     let deadline = this.#timers.next(this.#host.nowMs())
     if (grainMs > 0) deadline = Math.ceil(deadline / grainMs) * grainMs
@@ -523,25 +573,28 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     return deadline
   }
 
-  /** Whether the replica here takes requests as the partition's leader. */
+  /** Returns whether this node accepts requests as the partition's leader. */
   readonly leads = (topicId: string, partition: number): boolean => this.get(topicId, partition)?.leads !== undefined
 
-  /** Reports that should reach the controller before the next heartbeat is due. */
+  /** Whether there are reports that should reach the controller before the next scheduled heartbeat. */
   get news(): boolean {
     return this.#telling.isUrgent
   }
 
-  /** What the next heartbeat is to tell. */
+  /** Returns the reports for the next heartbeat. */
   reports(): ReadonlyArray<PartitionReport> {
     return reportsOf(this.#telling.next(), this.#image)
   }
 
-  /** The controller knows nothing: it is another one, or what it was told may be lost. */
+  /** Queues all reports again, because the controller has changed or earlier reports may have been lost. */
   reportAll(): void {
     this.#telling.everything(hasReports, isUrgent)
   }
 
-  /** Who did not answer is asked ever more seldom, and is missing from every quorum until he is: not so a node that is back. */
+  /**
+   * Probes recovered nodes immediately. Probes to an unresponsive node back off, and the node is missing from every
+   * quorum until the next probe.
+   */
   #greetReturned(before: MetadataImage["brokers"], image: MetadataImage): void {
     const returned = [...image.brokers.values()].filter((one) => !one.fenced && one !== before.get(one.nodeId))
     for (const { nodeId } of returned) {
@@ -551,7 +604,9 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     if (returned.length > 0) this.#reportReturned(image)
   }
 
-  /** A node is back whose replicas never fell behind: only their leaders know. */
+  /**
+   * Reports the in-sync sets that include a recovered node. Only the leaders know that its replicas never fell behind.
+   */
   #reportReturned({ brokers }: MetadataImage): void {
     for (const hosted of this.hosted.values()) {
       const { replica, placed } = hosted
@@ -561,7 +616,7 @@ export class Hosting<D, S extends ReplicaShell<D>> implements Outbox<D> {
     }
   }
 
-  /** Holds until the epoch ends. */
+  /** Stores a report, which is repeated until the epoch ends. */
   #report(hosted: HostedReplica<D, S>, epoch: number, report: Report): void {
     const { topicId, partition } = hosted.replica
     const configVersion = this.#image.topicById(topicId)?.partitions[partition]?.configVersion ?? 0

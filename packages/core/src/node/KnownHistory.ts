@@ -1,12 +1,13 @@
 /**
- * Detects that the cluster's metadata log has lost entries that this node has acted on.
+ * Fork detection: detects that the cluster's metadata log has lost entries that this node has acted on.
  *
- * That happens when a voter is restored from a snapshot of its volume and forms a majority with a voter that was behind. The cluster then
- * gives out the same leader epochs and WAL streams a second time, so this node could no longer tell its records from the leader's. It
- * must not let the leader replace such entries.
+ * That happens when a voter is restored from a volume snapshot and forms a majority with a lagging voter. The cluster
+ * then assigns the same leader epochs and log ids a second time, so this node could no longer tell its records from the
+ * leader's. It must not let the leader replace such entries.
  *
- * A restart forgets the commit index. Partition logs prove a part of it: a log holds an epoch only if the entry that began the epoch was
- * committed. Other lost entries, such as fences, harm no record and are truncated like any uncommitted ones.
+ * The commit index is lost on restart, but the partition logs give a lower bound for it: a log contains an epoch only
+ * if the entry that started the epoch was committed. Other lost entries, such as fences, endanger no records and are
+ * truncated like any uncommitted entry.
  */
 import { decodeCommand } from "../metadata/CommandCodec.ts"
 import type { MetadataImage, PartitionImage } from "../metadata/MetadataImage.ts"
@@ -17,25 +18,28 @@ import type { Message, SnapshotChunk } from "../raft/Message.ts"
 import { Assembly } from "../raft/SnapshotAssembly.ts"
 
 export interface HistoryPorts {
-  /** What is applied. */
+  /** Returns the applied image. */
   readonly image: () => MetadataImage
   readonly term: () => number
   readonly entryAt: (index: number) => Entry | undefined
   readonly contradictedAt: (message: Message) => number | undefined
-  /** The newest epoch in this node's log of a partition, -1 for none. Undefined until the partition logs are read. */
+  /**
+   * Returns a lookup for the latest epoch in this node's log of a partition (-1 for none), or undefined until the
+   * partition logs are loaded.
+   */
   readonly latestEpoch: () => ((stream: number) => number) | undefined
 }
 
-/** `undecided`: drop the message; the leader sends it again. */
+/** On `undecided`, drop the message. The leader sends it again. */
 export type Verdict = "consistent" | "undecided" | "forked"
 
-/** A partition whose local log holds the epoch of `placed`. */
+/** A partition whose local log contains the leader epoch of `placed`. */
 interface Proof {
   readonly topicId: string
   readonly placed: PartitionImage
 }
 
-/** `image` with the commands of consecutive entries applied, committed or not. */
+/** Returns `image` with all following entries applied, whether committed or not. */
 export const replayed = (image: MetadataImage, entryAt: (index: number) => Entry | undefined): MetadataImage => {
   let result = image
   for (let entry = entryAt(Math.max(1, image.offset)); entry !== undefined; entry = entryAt(entry.index + 1)) {
@@ -53,7 +57,7 @@ export class KnownHistory {
     this.#ports = ports
   }
 
-  /** Call before the message is stepped. Costs a replay only if the message would replace a part of the log. */
+  /** Checks a message before Raft processes it. This replays the log only if the message would replace part of it. */
   check(message: Message): Verdict {
     const ports = this.#ports
     const index = ports.contradictedAt(message)
@@ -73,7 +77,7 @@ export class KnownHistory {
     return lacksProven(theirs, proofs) || hasOtherStarts(theirs, own, committedOffset) ? "forked" : "consistent"
   }
 
-  /** The leader's image, with the last chunk of its snapshot. */
+  /** Collects snapshot chunks, and returns the leader's image once the last chunk has arrived. */
   #assemble(chunk: SnapshotChunk): MetadataImage | undefined {
     if (this.#assembly?.belongs(chunk) !== true) this.#assembly = new Assembly(chunk)
     const assembly = this.#assembly!
@@ -89,7 +93,10 @@ const proofsIn = (image: MetadataImage, latestEpoch: (stream: number) => number)
     partitions.filter((one) => latestEpoch(one.stream) >= one.leaderEpoch).map((placed) => ({ topicId, placed }))
   )
 
-/** In one history, epochs and the offsets of their elections rise together, and a stream is given out once. */
+/**
+ * Returns whether the leader's image contradicts the local logs. Within one history, epochs and their election offsets
+ * increase together, and a log id is assigned only once.
+ */
 const lacksProven = (theirs: MetadataImage, proofs: ReadonlyArray<Proof>): boolean => {
   const streams = new Set([...theirs.topics()].flatMap(({ partitions }) => partitions.map(({ stream }) => stream)))
   return proofs.some(({ topicId, placed: { partition, stream, leaderEpoch, electedAt } }) => {
@@ -101,7 +108,10 @@ const lacksProven = (theirs: MetadataImage, proofs: ReadonlyArray<Proof>): boole
   })
 }
 
-/** The restored node registers right after the fork, at an offset where this node has another entry. */
+/**
+ * Returns whether the images have conflicting registrations. The restored node registers right after the fork, at an
+ * offset where this node has a different entry.
+ */
 const hasOtherStarts = (theirs: MetadataImage, own: MetadataImage, committedOffset: number): boolean =>
   [...theirs.brokers.values()].some(({ nodeId, registeredAt, incarnation }) => {
     const known = own.brokers.get(nodeId)

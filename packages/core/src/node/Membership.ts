@@ -1,8 +1,8 @@
 /**
- * Which messages a node accepts from a peer that has passed the handshake but is not a member of the cluster.
+ * Restricts the messages that a node accepts from a peer that has passed the handshake but is not a cluster member.
  *
- * Such a peer may ask to join. It may not write metadata, give orders to the controller or end transactions. This does not replace the
- * cluster secret: a process that knows the secret can claim the id of a member.
+ * Such a peer may ask to join. It may not write metadata, send admin requests to the controller or end transactions.
+ * This does not replace the cluster secret: a process that knows the secret can claim the id of a member.
  */
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
 import { standingOf } from "../metadata/Standing.ts"
@@ -24,7 +24,7 @@ export const maySend = (view: MembershipView, from: number, message: PeerLanes["
   if (message._tag !== "ForwardWrite" && message._tag !== "Order" && message._tag !== "TransactionQuestion") return true
   if (isMember(view, from)) return true
   if (message._tag !== "ForwardWrite") return false
-  // A node that an operator has added or removed gets a response to its own registration.
+  // A node that an operator has added or removed may send its own registration, so that it gets a response.
   const { command } = message
   return command._tag === "RegisterNode" && command.nodeId === from && standingOf(view.image(), from) !== undefined
 }

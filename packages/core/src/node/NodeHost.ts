@@ -1,15 +1,21 @@
-/** What the parts of one node share: who it is in this process lifetime, its clock, and its way to the others. */
+/**
+ * The context that all parts of a node share: the identity of this process, its clock, and a way to message other
+ * nodes.
+ */
 import type { ControlMessage } from "../peer/PeerMessage.ts"
 
 export interface NodeHost {
   readonly node: number
   readonly directoryId: string
-  /** Greater at each start: `metadata/Incarnation`. */
+  /** Increases with each start; see `metadata/Incarnation`. */
   readonly incarnation: number
   /** Monotonic milliseconds. */
   readonly nowMs: () => number
-  /** One way, in order, and perhaps never there. Also to this node itself, after the present input has been handled. */
+  /**
+   * Sends a one-way message. Messages arrive in order but may be lost. A message to this node is delivered after the
+   * current input is handled.
+   */
   readonly tell: (to: number, message: ControlMessage) => void
-  /** A state was reached: counted where runs are compared, nothing elsewhere. */
+  /** Records that a named state was reached. The simulator counts these for coverage; in production it does nothing. */
   readonly cover: (state: string) => void
 }

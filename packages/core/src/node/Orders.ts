@@ -1,11 +1,12 @@
 /**
- * Operators' orders on their way from any node to the controller.
+ * Routing of admin requests from any node to the controller.
  *
- * **Nothing that was answered is lost with a controller.** What an operator wants of a partition's replicas is volatile until the
- * metadata says it: only then it is answered. A controller that ends before gives the order back, and a message that is lost takes no
- * order with it: whoever carries it asks again, until its time is over. An order may so be begun twice, which does no harm.
+ * **An acknowledged request survives a controller failover.** A requested reassignment is volatile until it is in the
+ * metadata, so it is acknowledged only then. If the controller steps down first, or a message is lost, the submitting
+ * node retries until the request times out. A request may therefore be started twice, which is harmless.
  *
- * Not here: what an order leads to (`core/controller`), and changes of the metadata log's own members, which are asked for once.
+ * `core/controller` carries out the requests. Changes to the members of the metadata quorum are handled elsewhere, and
+ * are not resent if the response is lost.
  */
 import type { Controller } from "../controller/Controller.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
@@ -17,10 +18,10 @@ export type LogOrder = Exclude<OperatorOrder, { readonly topicId: string }>
 type PartitionOrder = Exclude<OperatorOrder, LogOrder>
 
 export interface OrderPorts {
-  /** The metadata log as it stands: whether this node leads it, and who does otherwise. */
+  /** The current state of the metadata log: whether this node is its leader, and if not, which node is. */
   readonly leads: () => boolean
   readonly leader: () => Member | undefined
-  /** An order that concerns the metadata log's own members. */
+  /** Handles a request that changes the members of the metadata quorum. */
   readonly changeLog: (order: LogOrder, answer: OrderAnswered) => void
 }
 
@@ -35,17 +36,17 @@ interface Carried {
   asked: number
 }
 
-/** Known to the controller here, not yet to the metadata. */
+/** A request that the local controller has accepted but that is not in the metadata yet. */
 interface Begun {
   readonly order: PartitionOrder
   readonly answer: OrderAnswered
 }
 
 const ORDERS_MAX = 1_024
-/** As long as operators wait for a cluster that has no controller at the moment. */
+/** How long an admin request waits while the cluster has no controller. */
 export const ORDER_MS = 15_000
 const RETRY_MS = 100
-/** Without an answer for so long an order is sent again. */
+/** How long to wait for a response before sending a request again. */
 const ANSWER_MS = 1_000
 
 export class Orders {
@@ -56,7 +57,7 @@ export class Orders {
   #begun: Array<Begun> = []
   #next: number
 
-  /** `firstId`: ids of this process begin here. */
+  /** `firstId` is the first request id of this process. */
   constructor(host: NodeHost, controller: Controller, firstId: number, ports: OrderPorts) {
     this.#host = host
     this.#controller = controller
@@ -64,7 +65,7 @@ export class Orders {
     this.#ports = ports
   }
 
-  /** From an operator at this node. Always answered. */
+  /** Submits a request from an operator on this node. The callback is always called. */
   carry(order: OperatorOrder, answer: OrderAnswered): void {
     if (this.#carried.size >= ORDERS_MAX) return answer(ErrorCode.THROTTLING_QUOTA_EXCEEDED)
     const id = this.#next++
@@ -94,12 +95,15 @@ export class Orders {
       return
     }
     this.#carried.delete(id)
-    // The answer to the first time was lost: the second one finds its work done.
+    // The response to an earlier attempt was lost, and the retry found the work already done.
     const isDone = errorCode === ErrorCode.NO_REASSIGNMENT_IN_PROGRESS && carried.asked > 1
     carried.answer(isDone ? ErrorCode.NONE : errorCode)
   }
 
-  /** On the controller's node. NOT_CONTROLLER: nothing came of it, ask another one. */
+  /**
+   * Executes a request on the controller's node. NOT_CONTROLLER means that it had no effect and should be sent to
+   * another node.
+   */
   here(order: OperatorOrder, answer: OrderAnswered): void {
     this.#host.cover(`operator ${order._tag}`)
     if (!("topicId" in order)) return this.#ports.changeLog(order, answer)
@@ -107,7 +111,7 @@ export class Orders {
     if (this.#begun.length >= ORDERS_MAX) return answer(ErrorCode.THROTTLING_QUOTA_EXCEEDED)
     const outcome = this.#begin(order)
     if (outcome._tag === "Refused") answer(outcome.errorCode as ErrorCode)
-    // A wish for the moment, which no controller takes over.
+    // An election request is best-effort and is not passed on to the next controller.
     else if (order._tag === "ElectPreferred" || order._tag === "ElectUnclean") answer(ErrorCode.NONE)
     else this.#begun.push({ order, answer })
   }
@@ -127,7 +131,7 @@ export class Orders {
     }
   }
 
-  /** The controller has had its turn, or has ended: what the metadata says by now is answered. */
+  /** Responds to the requests that are now in the metadata, or fails them if the controller has stepped down. */
   followed(): void {
     if (this.#begun.length === 0) return
     const { active } = this.#controller

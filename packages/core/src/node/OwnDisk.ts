@@ -1,12 +1,12 @@
 /**
- * What a node does about its own full or stalled disk. Normally it only says so in its heartbeats, and the controller moves its
- * leaderships. Two cases need more:
+ * A node's handling of its own full or stalled disk. Normally the node only reports the problem in its heartbeats, and
+ * the controller moves its leaderships. Two cases need more:
  *
- * - **The node cannot apply metadata**, so it would never learn that it was replaced. Once it has fallen behind the controller, it
- *   resigns from the partitions that other replicas can lead.
- * - **The controller is of an older release** and ignores the heartbeat's word. The node asks to be fenced, as for a shutdown. If that
- *   would take a partition offline, it reports its other replicas as failed instead. Such a controller does not remove the note of an
- *   earlier one either, so a node that has recovered registers again without it.
+ * - **The node cannot apply metadata**, so it would never learn that it was replaced. Once it lags behind the
+ *   controller, it resigns from the partitions that other replicas can lead.
+ * - **The controller runs an older release** and ignores the disk state in heartbeats. The node asks to be fenced, as
+ *   for a shutdown. If that would take a partition offline, it reports its other replicas as failed instead. Such a
+ *   controller also never clears a recorded disk problem, so a node that has recovered registers again to clear it.
  */
 import type { PartitionReport } from "../controller/Messages.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
@@ -21,7 +21,7 @@ interface Leaderships {
   readonly areAllMovable: boolean
 }
 
-/** Per heartbeat. */
+/** The maximum number of reports per heartbeat. */
 const REPORTS_MAX = 200
 
 export class OwnDisk {
@@ -30,7 +30,10 @@ export class OwnDisk {
   readonly #lagMsMax: number
   readonly #image: () => MetadataImage
   #isControllerOld = false
-  /** The controller had applied this much at that time. Replaced only once it is applied here too. */
+  /**
+   * A metadata offset that the controller had applied, and when. It is replaced only once this node has applied that
+   * offset too.
+   */
   #due = { offset: 0, atMs: 0 }
   #leaderships: Leaderships | undefined
   #nextReport = 0
@@ -41,18 +44,18 @@ export class OwnDisk {
     this.#image = image
   }
 
-  /** The controller has accepted a heartbeat. */
+  /** Records that the controller has accepted a heartbeat. */
   answered(nowMs: number, metadataOffset: number, knowsDisks: boolean): void {
     this.#isControllerOld = !knowsDisks
     if (this.#image().offset >= this.#due.offset) this.#due = { offset: metadataOffset, atMs: nowMs }
   }
 
-  /** This node lacks metadata that the controller had a while ago. */
+  /** Returns whether this node has lagged behind the controller's metadata for too long. */
   isBehind(nowMs: number): boolean {
     return this.#image().offset < this.#due.offset && nowMs - this.#due.atMs > this.#lagMsMax
   }
 
-  /** Partitions that this node leads and that would take records under another leader. */
+  /** The partitions that this node leads and that could accept writes under another leader. */
   get movable(): ReadonlyArray<Leadership> {
     return this.#led().movable
   }
@@ -61,14 +64,17 @@ export class OwnDisk {
     return this.problem !== undefined && this.#isControllerOld && this.#led().areAllMovable
   }
 
-  /** Not for a node that is leaving: its registration could undo its removal. */
+  /**
+   * Whether the node should register again to clear an old disk problem. Never true for a leaving node, whose
+   * registration could undo its removal.
+   */
   get hasStaleNote(): boolean {
     if (this.problem !== undefined || !this.#isControllerOld) return false
     const image = this.#image()
     return isSick(image.brokers, this.#node) && !isLeaving(image, this.#node)
   }
 
-  /** For the next heartbeat. */
+  /** Returns the reports for the next heartbeat. */
   reports(): ReadonlyArray<PartitionReport> {
     if (this.problem === undefined || !this.#isControllerOld || this.asksForFence) return []
     const from = this.#nextReport < this.movable.length ? this.#nextReport : 0

@@ -1,10 +1,13 @@
 /** A condition on one node that an operator should know about. It lasts until the component that reported it clears it. */
 
 /**
- * - `disk-full`, `disk-stalled`, `out-of-descriptors`: the node cannot write, so none of its replicas acknowledges records
- * - `replica-failed`: one replica is damaged or has broken an invariant; it has `topic` and `partition`
- * - `directory-damaged`: a start found the data directory damaged, and the node is being refilled from the others
- * - `records-conflict`: committed records contradict the leader's log and were saved to a file; it has `topic` and `partition`
+ * The kinds of problems:
+ *
+ * - `disk-full`, `disk-stalled`, `out-of-descriptors`: the node cannot write, so its replicas acknowledge no records
+ * - `replica-failed`: one replica is damaged or has violated an invariant; has `topic` and `partition`
+ * - `directory-damaged`: the data directory was corrupt at startup, and is being rebuilt from other nodes
+ * - `records-conflict`: committed records contradict the leader's log and were saved to a file; has `topic` and
+ *   `partition`
  * - `no-controller`: the node has had no contact with a controller for a session timeout
  * - `voters-changing`: the controller is adding or replacing a voter of the metadata log
  */
@@ -20,7 +23,7 @@ export const PROBLEM_KINDS = [
 ] as const
 export type ProblemKind = (typeof PROBLEM_KINDS)[number]
 
-/** While one of these lasts, the write-ahead log stores no records. */
+/** The problems during which the write-ahead log stores no records. */
 export const WRITE_PROBLEMS: ReadonlyArray<ProblemKind> = ["disk-full", "disk-stalled", "out-of-descriptors"]
 
 export interface Problem {
@@ -31,5 +34,5 @@ export interface Problem {
   readonly partition?: number
 }
 
-/** A node has at most one problem per key. */
+/** The identity of a problem. A node has at most one problem per key. */
 export type ProblemKey = Omit<Problem, "message">
