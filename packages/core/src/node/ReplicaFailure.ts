@@ -1,42 +1,52 @@
-/** The ways in which one replica can fail, and what a failed replica may still do (`docs/replication.md`, "A replica that fails"). */
+/**
+ * The ways in which a single replica can fail, and what a failed replica may still do. See
+ * docs/internals/replication.md.
+ */
 import type { PartitionImage } from "../metadata/MetadataImage.ts"
 import { majorityOf } from "../metadata/Replicas.ts"
 
 /**
- * From the least to the most severe.
+ * The kinds of failure, from least to most severe.
  *
- * - `damaged`: some records cannot be read, but the replica knows where its log ends. It answers promises, and it keeps working
- *   while the other replicas need it.
- * - `broken`: its code threw an exception, so its memory cannot be trusted. It stops. After a restart it counts as `damaged`.
+ * - `damaged`: some records cannot be read, but the replica knows where its log ends. It responds to promise requests,
+ *   and keeps working while the other replicas need it.
+ * - `broken`: its code threw an exception, so its memory cannot be trusted. It stops. After a restart it counts as
+ *   `damaged`.
  * - `incomplete`: its log may end before a position that it acknowledged. It stops, and a restart does not change that.
  */
 export const FAILURE_KINDS = ["damaged", "broken", "incomplete"] as const
 
 export interface ReplicaFailure {
   readonly kind: (typeof FAILURE_KINDS)[number]
-  /** Complete sentences. */
+  /** The cause, in complete sentences. */
   readonly reason: string
 }
 
-/** A later failure replaces an earlier one only if it is more severe. */
+/** Returns whether `failure` is more severe than `before`. Only then does it replace the earlier failure. */
 export const isWorse = (failure: ReplicaFailure, before: ReplicaFailure | undefined): boolean =>
   before === undefined || FAILURE_KINDS.indexOf(failure.kind) > FAILURE_KINDS.indexOf(before.kind)
 
-/** `defect`: what was thrown. */
+/** Returns the failure of a replica whose code threw `defect`. */
 export const brokenBy = (defect: unknown): ReplicaFailure => ({
   kind: "broken",
   reason: `An internal error occurred: ${String(defect).replace(/\.$/, "")}.`
 })
 
-/** Whether the replica takes no part in its partition. The only replica runs with an incomplete log: no better one exists. */
+/**
+ * Returns whether the replica must stop taking part in its partition. A sole replica keeps running with an incomplete
+ * log, because no better copy exists.
+ */
 export const mustStop = (failure: ReplicaFailure | undefined, { replicas, adding }: PartitionImage): boolean =>
   failure?.kind === "broken" || (failure?.kind === "incomplete" && replicas.length - adding.length > 1)
 
-/** Whether the other in-sync replicas are a majority, so that the partition commits without acknowledgements from `node`. */
+/**
+ * Returns whether the other in-sync replicas are a majority, so that the partition can commit without acknowledgements
+ * from `node`.
+ */
 export const isSpare = ({ replicas, adding, isr }: PartitionImage, node: number): boolean =>
   isr.filter((other) => other !== node).length >= majorityOf(replicas.length - adding.length)
 
-/** The leader has proven it. */
+/** Returns the failure of a replica that, as its leader has proven, lost records that it had acknowledged. */
 export const forgot = (offset: number): ReplicaFailure => ({
   kind: "incomplete",
   reason: `The log lacks records up to offset ${offset} that this replica had acknowledged: the data directory was restored from a snapshot, or the disk lost synced writes.`

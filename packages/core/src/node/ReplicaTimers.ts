@@ -1,8 +1,9 @@
 /**
- * When the machines of a node's replicas are to be ticked.
+ * The timers of a node's replica state machines.
  *
- * It costs what has had an input since the last look: an idle replica costs nothing. A deadline that moves away is left where it is: the
- * replica is then looked at too early, once, instead of at each of its inputs.
+ * The cost is proportional to the number of replicas with an input since the last check, so idle replicas cost nothing.
+ * A deadline that moves later is not updated in the heap. The replica is then ticked too early once, which is cheaper
+ * than an update on every input.
  */
 import { DeadlineHeap } from "../base/DeadlineHeap.ts"
 import { empty } from "../base/Lists.ts"
@@ -11,9 +12,9 @@ import type { HostedReplica, ReplicaShell } from "./HostedReplica.ts"
 
 export class ReplicaTimers<D, S extends ReplicaShell<D>> {
   readonly #deadlines = new DeadlineHeap<HostedReplica<D, S>>()
-  /** Nothing that a machine waits for from now on ends sooner. */
+  /** The shortest timeout that a state machine can set. */
   readonly #soonestMs: number
-  /** Had an input since their deadline was looked at. */
+  /** The replicas that have had an input since their deadline was last checked. */
   readonly #touched: Array<HostedReplica<D, S>> = []
 
   readonly #broke: (hosted: HostedReplica<D, S>, defect: unknown) => void
@@ -58,7 +59,7 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
         hosted.deadline = undefined
         continue
       }
-      // It is looked at soon in any case, and what began just now ends no sooner.
+      // The current deadline is already earlier than any timeout that could have just been set.
       if (known !== undefined && known.deadline <= soonMs) continue
       const due = hosted.replica.nextDeadline()
       if (known === undefined) {

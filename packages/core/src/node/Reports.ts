@@ -1,9 +1,10 @@
 /**
- * What a node tells its controller of its replicas: what was noted for this epoch, and what their state says now. Derived from
- * state each time, so that a report that was lost, or that went to an old controller, is made again.
+ * The reports that a node sends to the controller about its replicas: the events stored for the current epoch, and each
+ * replica's current state. Reports are derived from state every time, so a report that was lost or went to an old
+ * controller is sent again.
  *
- * `Telling` says whose turn it is: those with news first, a slice at a time, and a few of the others with each heartbeat. Thousands
- * that do nothing would cost more than all else.
+ * `Telling` chooses the replicas for each heartbeat: first those with changes, in bounded batches, then a few of the
+ * others. Reporting thousands of idle replicas every time would cost more than everything else.
  */
 import type { PartitionReport, Report } from "../controller/Messages.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
@@ -12,13 +13,16 @@ import type { HostedReplica } from "./HostedReplica.ts"
 const sameMembers = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): boolean =>
   a.length === b.length && a.every((node) => b.includes(node))
 
-/** It has promised beyond its epoch: its partition may stand still until a controller knows of that (rule 12). */
+/**
+ * Returns whether the replica has promised an epoch above its own. Its partition may stall until a controller learns of
+ * that (rule 12).
+ */
 const isAhead = <D>({ replica }: HostedReplica<D>): boolean => replica.ahead > replica.epoch
 
-/** A new controller must hear of it at once. */
+/** Returns whether a new controller needs this replica's reports immediately. */
 export const isUrgent = <D>(hosted: HostedReplica<D>): boolean => isAhead(hosted) || hosted.failure !== undefined
 
-/** False for a follower at rest: `reportsOf` has nothing of it. */
+/** Returns whether `reportsOf` may have anything for this replica. False for an idle follower. */
 export const hasReports = <D>(hosted: HostedReplica<D>): boolean =>
   hosted.reports.size > 0 || hosted.failure !== undefined || hosted.replica.role === "leader" || isAhead(hosted)
 
@@ -28,7 +32,7 @@ export const reportsOf = <D>(
 ): ReadonlyArray<PartitionReport> => {
   const reports: Array<PartitionReport> = []
   for (const { replica, reports: held, failure } of hosted) {
-    // "Confirmed" says that it serves, too.
+    // "Confirmed" implies "Serves".
     for (const one of held.values()) if (one.report._tag !== "Serves" || !replica.confirmed) reports.push(one)
     const { topicId, partition, ahead: promised, epoch } = replica
     const image = metadata.topicById(topicId)?.partitions[partition]
@@ -40,7 +44,8 @@ export const reportsOf = <D>(
     }
     if (promised > image.leaderEpoch) tell({ _tag: "PromiseAhead", promised })
     if (replica.role !== "leader" || epoch !== image.leaderEpoch) continue
-    // Also of a node that is back and never fell behind. While it is fenced the controller would take no word for it.
+    // This also reports a recovered node that never fell behind. Fenced nodes are ignored, because the controller would
+    // not accept them.
     const there = replica.isr.filter((node) => metadata.brokers.get(node)?.fenced !== true)
     if (!sameMembers(there, image.isr)) tell({ _tag: "InSync", isr: replica.isr })
     if (replica.confirmed) tell({ _tag: "Confirmed" })
@@ -49,7 +54,10 @@ export const reportsOf = <D>(
   return reports
 }
 
-/** In one heartbeat: some 10 µs each for whoever reads it, and four times that while the code is cold, as in a fail-over. */
+/**
+ * The maximum number of replicas per heartbeat. Each costs the controller about 10 µs, or four times that while the
+ * code is cold, as in a failover.
+ */
 const TOLD_MAX = 150
 const REPEATED = 20
 
@@ -63,7 +71,7 @@ export class Telling<H> {
     this.#all = all
   }
 
-  /** The controller should hear of somebody before the next heartbeat is due. */
+  /** Whether a report should reach the controller before the next scheduled heartbeat. */
   get isUrgent(): boolean {
     return this.#untold.size > 0
   }
@@ -72,7 +80,7 @@ export class Telling<H> {
     this.#untold.add(replica)
   }
 
-  /** News for which nobody waits: it goes with a heartbeat that leaves anyway. */
+  /** Queues a report that is not urgent, for the next scheduled heartbeat. */
   routine(replica: H): void {
     this.#routine.add(replica)
   }
@@ -82,7 +90,10 @@ export class Telling<H> {
     this.#untold.delete(replica)
   }
 
-  /** Somebody else asks, who knows nothing. He is told a heartbeat at a time: he has a fail-over to see to first. */
+  /**
+   * Queues all reports for a new controller. Most are spread over the scheduled heartbeats, because the controller has
+   * a failover to handle first.
+   */
   everything(speaks: (replica: H) => boolean, isUrgent: (replica: H) => boolean = () => false): void {
     for (const replica of this.#all()) {
       if (isUrgent(replica)) this.#untold.add(replica)

@@ -1,9 +1,10 @@
 /**
- * Whether a new topic is served by whoever leads its partitions, asked from any node (rule 24): a client that was told of a topic acts
- * on it at once, and its leaders may not have read the metadata yet.
+ * Waits, on any node, until all leaders of a new topic are serving it (rule 24). This is needed because a client uses a
+ * topic as soon as it learns of it, when the leaders may not have applied the metadata yet.
  *
- * Each leader is asked once, and again when a message may be lost or others lead by then. It answers when it has applied what the
- * asking node had, and leads what that says. A topic that was found served is not asked about again until it changes.
+ * Each leader is asked once, and again if the message may have been lost or the leaders have changed. A leader responds
+ * once it has caught up to the requester's metadata and leads all partitions assigned to it. A topic that was found to
+ * be served is not checked again until it changes.
  */
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { MetadataImage, TopicImage } from "../metadata/MetadataImage.ts"
@@ -12,7 +13,7 @@ import type { NodeHost } from "./NodeHost.ts"
 
 export interface TopicWatchPorts {
   readonly image: () => MetadataImage
-  /** Whether the replica here takes requests as its leader. */
+  /** Returns whether this node accepts requests as the partition's leader. */
   readonly leads: (topicId: string, partition: number) => boolean
 }
 
@@ -23,10 +24,10 @@ interface Awaited {
   readonly topicId: string
   readonly expiresMs: number
   readonly done: (serves: boolean) => void
-  /** By node: the greatest epoch of this topic for which it was asked. */
+  /** For each node, the highest epoch of this topic that it was asked about. */
   readonly asked: Map<number, number>
   readonly serving: Map<number, number>
-  /** A replica here has not begun to lead. */
+  /** Whether a local replica has yet to start leading. */
   isHeldUpHere: boolean
   retryMs: number
 }
@@ -37,7 +38,7 @@ interface Asked {
   readonly expiresMs: number
 }
 
-/** Of others' questions; beyond it they are asked again. */
+/** The maximum number of pending requests from other nodes. Further requests are dropped, and their senders retry. */
 const ASKED_MAX = 4_096
 const RETRY_MS = 200
 
@@ -49,14 +50,16 @@ export class TopicWatch {
   #asked: Array<Asked> = []
   #next: number
 
-  /** `firstId`: ids of this process begin here. */
+  /** `firstId` is the first request id of this process. */
   constructor(host: NodeHost, firstId: number, ports: TopicWatchPorts) {
     this.#host = host
     this.#next = firstId
     this.#ports = ports
   }
 
-  /** `done` is called once: true when all leaders serve or the topic is gone, false after `timeoutMs`. */
+  /**
+   * Calls `done` once: with true when all leaders are serving or the topic is deleted, or with false after `timeoutMs`.
+   */
   wait(topicId: string, timeoutMs: number, done: (serves: boolean) => void): void {
     const nowMs = this.#host.nowMs()
     const awaited: Awaited = {
@@ -122,14 +125,14 @@ export class TopicWatch {
     return true
   }
 
-  /** Others may lead these topics by now, or they are gone. */
+  /** Rechecks the awaited topics that have changed leaders or were deleted. */
   applied({ partitionsChanged, topicsDeleted }: MetadataDelta): void {
     if (this.#awaited.size === 0 || partitionsChanged.length + topicsDeleted.length === 0) return
     const changed = new Set([...topicsDeleted, ...partitionsChanged.map(({ topic }) => topic)].map((t) => t.topicId))
     for (const awaited of [...this.#awaited.values()]) if (changed.has(awaited.topicId)) this.#look(awaited)
   }
 
-  /** The image has moved, or a replica here may have begun to lead. */
+  /** Rechecks pending requests after the image has advanced or a local replica may have started to lead. */
   moved(): void {
     if (this.#asked.length > 0) {
       this.#asked = this.#asked.filter(({ from, question }) => !this.#answer(from, question))
@@ -158,7 +161,9 @@ export class TopicWatch {
   }
 }
 
-/** With the greatest epoch in which each leads; a partition without a leader is waited for by nobody. */
+/**
+ * Maps each of the topic's leaders to the highest epoch in which it leads. Leaderless partitions are not waited for.
+ */
 const leadersOf = ({ partitions }: TopicImage): ReadonlyMap<number, number> => {
   const leaders = new Map<number, number>()
   for (const { leader, leaderEpoch } of partitions) {

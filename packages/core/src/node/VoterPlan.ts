@@ -1,9 +1,11 @@
 /**
- * The way of the metadata log's participants to those that are wanted: one change at a time, each when the one before it is committed.
+ * Planning of changes to the metadata quorum. It moves the voters and learners toward the desired membership, one
+ * change at a time, each after the previous change is committed.
  *
- * A node that joined an existing cluster comes as a learner, and votes when it has caught up. One that is back with another disk is
- * another participant (rule 18): the old one goes first, since it will not come again. Nobody is removed for being silent, and nobody
- * at all while those who remain could not decide without him. A leader that is to go lets another one lead first.
+ * A node that joins an existing cluster starts as a learner, and becomes a voter once it has caught up. A node that
+ * comes back with another disk is a different participant (rule 18); its old participant is removed first, because it
+ * will never return. No node is removed just for being unresponsive, and no voter is removed unless a majority of the
+ * remaining voters is connected. A leader that has to leave transfers its leadership first.
  */
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
 import { standingOf } from "../metadata/Standing.ts"
@@ -11,15 +13,20 @@ import { type Configuration, type Member, sameMember } from "../raft/Entry.ts"
 import type { MembershipChange } from "../raft/Membership.ts"
 import { majority } from "../raft/Quorum.ts"
 
-/** `may vote`: while there are few voters. `out`: must not be there. */
+/**
+ * A node's desired role. `may vote`: a voter while there are few voters. `listens`: a learner. `out`: must be removed.
+ * `stranger`: neither added nor removed.
+ */
 export type VoterWish = "votes" | "may vote" | "listens" | "out" | "stranger"
 
 export type VoterChange = MembershipChange | { readonly _tag: "TransferLeadership"; readonly member: Member }
 
-/** More voters make each change of the metadata slower, and survive more than is ever asked for. */
+/**
+ * The number of voters to aim for. More would slow down every metadata change, and tolerate more failures than needed.
+ */
 const VOTERS_WANTED = 5
 
-/** `isConfigured`: this node was started with that one's address. */
+/** Returns a node's desired role. `isConfigured`: whether this node was started with that node's address. */
 export const voterWish = (image: MetadataImage, node: number, isConfigured: boolean): VoterWish => {
   switch (standingOf(image, node)) {
     case "voter":
@@ -28,7 +35,7 @@ export const voterWish = (image: MetadataImage, node: number, isConfigured: bool
       return "may vote"
     case "observer":
       return "listens"
-    // It stays a participant until nothing depends on it any more.
+    // A leaving node stays in the quorum until nothing depends on it.
     case "leaving":
       return "stranger"
     case "gone":
@@ -40,8 +47,8 @@ export const voterWish = (image: MetadataImage, node: number, isConfigured: bool
 }
 
 /**
- * `present`: nodes that are connected, this one, which leads, first, then whoever has most of the log. Undefined: all is as it should be, or
- * cannot be changed now.
+ * Returns the next change, or undefined if none is needed or possible now. `present` lists the connected nodes: first
+ * this node, the leader, and then the others with the longest log first.
  */
 export const nextVoterChange = (
   configuration: Configuration,

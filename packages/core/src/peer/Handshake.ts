@@ -1,22 +1,24 @@
 /**
- * How two nodes make sure, before anything else is said on a connection, that they belong together.
+ * The handshake that opens every peer connection, in which two nodes verify that they belong to the same cluster.
  *
- * Who connects says `Hello`; the other answers `Welcome` with its proof of the shared secret, gets the proof of the first one,
- * and says `Accepted`. Whatever does not fit ends in `Refused` with a sentence that both sides log. A proof is a keyed hash over
- * both nonces and all that was claimed, so that it fits one connection and one direction; the secret itself is never sent.
+ * The connecting node sends `Hello`. The other node responds with `Welcome` and its proof of the shared secret,
+ * receives the connecting node's `Proof`, and sends `Accepted`. Any mismatch ends in `Refused`, with a message that
+ * both sides log. A proof is a keyed hash over both nonces and the claims, so it is valid for only one connection and
+ * one direction. The secret itself is never sent.
  *
- * A node that has not joined a cluster yet has no cluster id and fits any.
+ * A node that has not joined a cluster yet has no cluster id, and matches any cluster.
  *
- * Deliberately absent: encryption (put peers on a network of their own, or in a tunnel), sockets, the hash itself.
+ * By design, this module has no encryption (put peers on a private network or in a tunnel), no sockets and no hash
+ * implementation.
  */
 import { pack, unpack } from "../metadata/CommandCodec.ts"
 import { ProtocolError } from "../protocol/ProtocolError.ts"
 import { PEER_PROTOCOL_VERSION } from "./PeerRpcs.ts"
 
-/** What a connection carries: calls over `effect/rpc`, or the replicas' lane. */
+/** The traffic on a connection: `effect/rpc` calls, or replication. */
 export type LinkKind = "calls" | "replicas"
 
-/** A connection in both directions to a service of the called node. Opened only to a node that claims `tunnels`. */
+/** A bidirectional connection to a service on the called node. Opened only to a node that claims `tunnels`. */
 export type TunnelKind = "kafka" | "traces" | "refill"
 
 export type ConnectionKind = LinkKind | TunnelKind
@@ -24,18 +26,26 @@ export type ConnectionKind = LinkKind | TunnelKind
 export interface PeerClaims {
   readonly version: number
   readonly node: number
-  /** Of the disk behind the node. */
+  /** The id of the node's data directory. */
   readonly directoryId: string
-  /** Null: not in a cluster yet. */
+  /** Null if the node is not in a cluster yet. */
   readonly clusterId: string | null
-  /** Its metadata log is not empty: a cluster that begins must not begin around it. */
+  /** Whether the node's metadata log is not empty. If so, its peers must not bootstrap a new cluster. */
   readonly holdsMetadata: boolean
   readonly nonce: Uint8Array
-  /** Of this process (`metadata/Incarnation`). The first release did not say it, so it is no part of the proof. */
+  /**
+   * The incarnation of this process (`metadata/Incarnation`). The first release did not send it, so it is not part of
+   * the proof.
+   */
   readonly incarnation?: number | undefined
-  /** The nodes that it waits for to begin a cluster, itself among them. No part of the proof either, for the same reason. */
+  /**
+   * The nodes that it needs to bootstrap a cluster, including itself. Not part of the proof, for the same reason as
+   * `incarnation`.
+   */
   readonly founders?: ReadonlyArray<number> | undefined
-  /** It accepts connections of a `TunnelKind`. Older releases do not say it; it is not part of the proof. */
+  /**
+   * Whether the node accepts `TunnelKind` connections. Older releases do not send it, and it is not part of the proof.
+   */
   readonly tunnels?: boolean | undefined
 }
 
@@ -45,7 +55,10 @@ export type HandshakeMessage =
       readonly _tag: "Welcome"
       readonly claims: PeerClaims
       readonly proof: Uint8Array
-      /** While the cluster changes its secret, `proof` is by the previous one and this is by the new one. Older releases ignore it. */
+      /**
+       * During a secret rotation, `proof` uses the previous secret and this field uses the new secret. Older releases
+       * ignore it.
+       */
       readonly nextProof?: Uint8Array | undefined
     }
   | { readonly _tag: "Proof"; readonly proof: Uint8Array }
@@ -53,7 +66,7 @@ export type HandshakeMessage =
   | { readonly _tag: "Refused"; readonly sentence: string }
 
 const KINDS: ReadonlyArray<ConnectionKind> = ["calls", "replicas", "kafka", "traces", "refill"]
-/** Proven and unproven. In `Welcome`, `nextProof` follows them. */
+/** The number of claim fields, both inside and outside the proof. In `Welcome`, `nextProof` follows them. */
 const CLAIM_FIELDS = 9
 const NONCE_BYTES_MIN = 16
 const SENTENCE_MAX = 500
@@ -101,7 +114,7 @@ export const encodeHandshake = (message: HandshakeMessage): Uint8Array => {
 }
 
 const malformed = (): never => {
-  throw new ProtocolError("what came is no handshake between nodes of chronik-effect")
+  throw new ProtocolError("the data received is not a chronik-effect peer handshake")
 }
 const int = (value: unknown): number => (Number.isSafeInteger(value) ? (value as number) : malformed())
 const text = (value: unknown): string =>
@@ -135,7 +148,7 @@ const claimsOf = ([
   }
 }
 
-/** Throws a `ProtocolError` for anything else. */
+/** Decodes a handshake message. Throws a `ProtocolError` if the bytes are anything else. */
 export const decodeHandshake = (encoded: Uint8Array): HandshakeMessage => {
   let fields: unknown
   try {
@@ -169,28 +182,31 @@ export const decodeHandshake = (encoded: Uint8Array): HandshakeMessage => {
   }
 }
 
-/** What a proof is the keyed hash of: who proves it, to whom, and everything that both have claimed. */
+/** Returns the input to the keyed hash: the role of the proving node, and the claims of both nodes. */
 export const proofInput = (prover: "caller" | "called", caller: PeerClaims, called: PeerClaims): Uint8Array =>
   pack([prover, ...packClaims(caller), ...packClaims(called)])
 
-/** Why a node does not take this peer, as a sentence for both logs; undefined when it does. Proofs are looked at apart. */
+/**
+ * Returns the reason to reject a peer, as a message for both nodes' logs, or undefined to accept it. Proofs are checked
+ * separately.
+ */
 export const misfit = (
   self: Omit<PeerClaims, "nonce">,
   peer: PeerClaims,
-  /** Whom the caller meant to reach; undefined where this node is the caller. */
+  /** The node id that the caller meant to reach, or undefined if this node is the caller. */
   meant: number | undefined
 ): string | undefined => {
   if (peer.version !== self.version) {
-    return `Node ${peer.node} speaks version ${peer.version} of the peer protocol and node ${self.node} version ${self.version}: run releases that fit on all nodes.`
+    return `Node ${peer.node} uses version ${peer.version} of the peer protocol, but node ${self.node} uses version ` + `${self.version}. Run compatible releases on all nodes.`
   }
   if (meant !== undefined && meant !== self.node) {
-    return `Node ${peer.node} looked for node ${meant} and found node ${self.node}: correct the address in its --peer ${meant}@host:port.`
+    return `Node ${peer.node} tried to reach node ${meant} but reached node ${self.node}. Correct the address in its ` + `--peer ${meant}@host:port.`
   }
   if (peer.node === self.node) {
-    return `Two nodes call themselves node ${self.node} (directories ${self.directoryId} and ${peer.directoryId}): give each one a --node-id of its own.`
+    return `Two nodes have the id ${self.node} (directories ${self.directoryId} and ${peer.directoryId}). Give each ` + "node its own --node-id."
   }
   if (peer.clusterId !== null && self.clusterId !== null && peer.clusterId !== self.clusterId) {
-    return `Node ${peer.node} belongs to cluster ${peer.clusterId} and node ${self.node} to cluster ${self.clusterId}: correct the --peer addresses, or give the node that is to join an empty data directory. A --cluster-id (CLUSTER_ID) must be the same on all nodes.`
+    return `Node ${peer.node} belongs to cluster ${peer.clusterId} and node ${self.node} to cluster ` + `${self.clusterId}. Correct the --peer addresses, or give the joining node an empty data directory. If ` + "set, --cluster-id (CLUSTER_ID) must be the same on all nodes."
   }
   return undefined
 }

@@ -1,9 +1,10 @@
 /**
- * What the nodes of a cluster say to each other, by lane. All of it is one-way: a message may be lost when a connection breaks,
- * is never changed on its way, and within a lane arrives in the order in which it was sent. The machines ask again.
+ * The messages that the nodes of a cluster exchange, grouped by lane. All messages are one-way. A message may be lost
+ * when a connection breaks, but is never altered, and messages within a lane arrive in order. The state machines retry
+ * as needed.
  *
- * Answers are messages of their own and name what they answer, so that the simulator and the server share the code that sends
- * and understands them (`core/node`).
+ * Responses are separate messages that identify their request, so that the simulator and the server can share the code
+ * that sends and handles them (`core/node`).
  */
 import type { HeartbeatAnswer, NodeHeartbeat, PromiseAnswer, PromiseRequest } from "../controller/Messages.ts"
 import type { Command } from "../metadata/Command.ts"
@@ -13,14 +14,14 @@ import type { Member } from "../raft/Entry.ts"
 import type { Message } from "../raft/Message.ts"
 import type { ReplicaMessage } from "../replication/Frame.ts"
 
-/** Where a node listens for the others. */
+/** The address at which a node listens for peers. */
 export interface PeerAddress {
   readonly node: number
   readonly host: string
   readonly port: number
 }
 
-/** A write on its way to the controller, and the answer to it. */
+/** A metadata write forwarded to the controller, and its response. */
 export type ForwardMessage =
   | { readonly _tag: "ForwardWrite"; readonly id: number; readonly command: Command }
   | {
@@ -29,13 +30,13 @@ export type ForwardMessage =
       readonly errorCode: ErrorCode
       /** Null unless the command was applied. */
       readonly result: CommandResult | null
-      /** The metadata offset behind the command; whoever asked waits until its own image has come so far. */
+      /** The metadata offset after the command. The requester waits until its own image reaches it. */
       readonly endOffset: number
     }
 
 /**
- * What an operator may ask of the cluster. Begun when it is answered without an error, not finished: then the metadata says it, and
- * whoever is the controller goes on with it.
+ * An admin request to the cluster. A successful response means that the work has started, not that it has finished: the
+ * request is in the metadata, and any controller will continue it.
  */
 export type OperatorOrder =
   | {
@@ -52,18 +53,21 @@ export type OperatorOrder =
   | { readonly _tag: "RemoveMember"; readonly member: Member }
   | { readonly _tag: "TransferLeadership"; readonly member: Member }
 
-/** Between a node and the controller. */
+/** Messages between a node and the controller. */
 export type ControllerMessage =
   | { readonly _tag: "Heartbeat"; readonly heartbeat: NodeHeartbeat }
   | {
       readonly _tag: "HeartbeatAnswer"
       readonly answer: HeartbeatAnswer
-      /** Of the process that asked, and when it did: as it said. */
+      /** The requesting process's incarnation and send time, echoed from the heartbeat. */
       readonly incarnation: number
       readonly askedMs?: number
-      /** End offset of the metadata that the controller has applied. Like `askedMs` not said by the first release. */
+      /**
+       * The end offset of the metadata that the controller has applied. The first release sends neither this nor
+       * `askedMs`.
+       */
       readonly metadataOffset?: number
-      /** The controller acts on `NodeHeartbeat.disk`. Older releases do not. */
+      /** Whether the controller acts on `NodeHeartbeat.disk`. Older releases do not. */
       readonly knowsDisks?: boolean
     }
   | { readonly _tag: "Promise"; readonly request: PromiseRequest }
@@ -75,7 +79,10 @@ export type ControllerMessage =
       readonly epoch: number
       readonly target: number
     }
-  /** Does the node lead what it should of this topic, having applied as much as is named? `epoch` comes back in the answer. */
+  /**
+   * Asks a node to respond once it has applied `metadataOffset` and leads its partitions of this topic. The response
+   * echoes `epoch`.
+   */
   | {
       readonly _tag: "AskServing"
       readonly id: number
@@ -84,9 +91,12 @@ export type ControllerMessage =
       readonly metadataOffset: number
     }
   | { readonly _tag: "Serving"; readonly id: number; readonly epoch: number }
-  /** A node without a cluster or without a leader, to everybody whom it can reach; carried on to the controller. */
+  /**
+   * Sent to all reachable peers by a node without a cluster or without a leader. Receivers forward it to the
+   * controller.
+   */
   | { readonly _tag: "Knock"; readonly caller: PeerAddress }
-  /** The answer to it. `verdict`: of the controller, where the node is not taken in. */
+  /** The response to `Knock`. The controller sets `verdict` if it rejects the node. */
   | {
       readonly _tag: "Acquainted"
       readonly peers: ReadonlyArray<PeerAddress>
@@ -95,14 +105,17 @@ export type ControllerMessage =
   | { readonly _tag: "Order"; readonly id: number; readonly order: OperatorOrder }
   | { readonly _tag: "OrderAnswer"; readonly id: number; readonly errorCode: ErrorCode }
 
-/** Partitions of one node that a transaction joins or ends in. */
+/** A producer's transaction, and the affected partitions on one node. */
 interface OfTransaction {
   readonly producerId: number
   readonly producerEpoch: number
   readonly topics: ReadonlyArray<{ readonly name: string; readonly partitions: ReadonlyArray<number> }>
 }
 
-/** To the coordinator: may they join, or do they take part already? From the coordinator: the transaction has ended, mark it. */
+/**
+ * `Join` and `Verify` ask the coordinator to add the partitions to the transaction, or to confirm that they are in it.
+ * `End` tells a partition leader to write the transaction's markers.
+ */
 export type TransactionQuestion =
   | (OfTransaction & { readonly _tag: "Join"; readonly transactionalId: string })
   | (OfTransaction & { readonly _tag: "Verify"; readonly transactionalId: string })
@@ -110,18 +123,18 @@ export type TransactionQuestion =
       readonly _tag: "End"
       readonly committed: boolean
       readonly coordinatorEpoch: number
-      /** Of the transactions protocol that the producer speaks. */
+      /** The version of the transaction protocol that the producer uses. */
       readonly transactionVersion: number
     })
 
-/** An answer has a code for each partition, in their order. */
+/** A transaction request or its response, which has one error code per partition, in request order. */
 export type TransactionMessage =
   | { readonly _tag: "TransactionQuestion"; readonly id: number; readonly question: TransactionQuestion }
   | { readonly _tag: "TransactionCodes"; readonly id: number; readonly errorCodes: ReadonlyArray<ErrorCode> }
 
 export type ControlMessage = ControllerMessage | ForwardMessage | TransactionMessage
 
-/** The lanes and what travels on each. A batch is its bytes as the log holds them. */
+/** The lanes and the message type of each. A batch is sent as the bytes stored in the log. */
 export interface PeerLanes {
   readonly raft: Message
   readonly control: ControlMessage

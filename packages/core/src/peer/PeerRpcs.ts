@@ -1,9 +1,9 @@
 /**
- * The contract between nodes: every call that one makes to another.
+ * The RPC contract between nodes.
  *
- * `Raft` and `Control` run over `effect/rpc`. `Replicate` has its place here and travels on a lane of its own, framed by hand
- * (`ReplicaCodec`): `effect/rpc` copies bytes three times a direction. No call has an answer of its own: what answers is a
- * message back (`PeerMessage`), so that a lost connection has one meaning for all of them.
+ * `Raft` and `Control` run over `effect/rpc`. `Replicate` is declared here but uses its own lane with a custom encoding
+ * (`ReplicaCodec`), because `effect/rpc` copies the bytes three times in each direction. No call returns a result.
+ * Responses are separate messages (`PeerMessage`), so a lost connection has the same effect on all calls.
  */
 
 import { Rpc, RpcGroup } from "effect/rpc"
@@ -11,7 +11,10 @@ import * as Schema from "effect/Schema"
 import type { PeerLanes } from "./PeerMessage.ts"
 import { ControlMessageSchema, RaftMessage } from "./PeerSchemas.ts"
 
-/** Of the calls and of what they carry. Nodes of different versions refuse each other by name. */
+/**
+ * The version of the calls and their payloads. Nodes with different versions reject each other with an error that names
+ * both versions.
+ */
 export const PEER_PROTOCOL_VERSION = 2
 
 const isReplicaMessage = (value: unknown): value is PeerLanes["replica"] =>

@@ -1,8 +1,8 @@
 /**
- * The messages of `PeerMessage` as schemas: what a node takes from another one is checked before any machine sees it.
+ * Schemas for the messages in `PeerMessage`. A node validates every message from a peer before a state machine sees it.
  *
- * The types of the machines stay the authority: each schema is held against its type by the compiler. Commands of the metadata
- * travel in the encoding of the log (`CommandCodec`), so that there is one form of them, versioned there.
+ * The state machines' types remain the source of truth, and the compiler checks each schema against its type. Metadata
+ * commands are sent in the log's encoding (`CommandCodec`), so that they have a single, versioned format.
  */
 
 import * as Schema from "effect/Schema"
@@ -129,7 +129,7 @@ const MetadataCommand = Bytes.pipe(
   )
 )
 
-/** Of this release: nodes of another one are refused before they say any. */
+/** The error codes of this release. Nodes of an incompatible release are rejected before they can send any. */
 const KafkaError = Schema.Literals(Object.values(ErrorCode))
 
 const Result = Union([
@@ -198,7 +198,7 @@ export const ControlMessageSchema = Union([
   Struct({ _tag: Schema.tag("ForwardAnswer"), id: Int, errorCode: KafkaError, result: NullOr(Result), endOffset: Int })
 ])
 
-/** Fails to compile when a machine's message and its schema part ways. */
+/** Fails to compile if a message type and its schema diverge. */
 type Same<A, B> = [A] extends [B] ? ([B] extends [A] ? true : never) : never
 const held: ReadonlyArray<true> = [
   true satisfies Same<Message, typeof RaftMessage.Type>,

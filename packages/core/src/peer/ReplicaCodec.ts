@@ -1,11 +1,12 @@
 /**
- * What the replicas of one node say to those of another, as bytes: who speaks to whom, and then one message after another, of as
- * many partitions as there are. A message is a header in Kafka's primitive types and the batches as they lie in the log.
+ * The wire encoding of replication messages between two nodes: the sender and the receiver, followed by any number of
+ * messages for any number of partitions. Each message is a header in Kafka's primitive types, followed by batches in
+ * their log format.
  *
- * Small batches are copied, which costs less than a part of its own in the write that follows; larger ones are handed out as slices.
- * The decoder hands out views of what was received.
+ * Small batches are copied, which is cheaper than adding a buffer to the vectored write. Larger batches are passed as
+ * slices. The decoder returns views of the received bytes.
  *
- * Decoding is total: damaged input throws a `ProtocolError` and nothing else.
+ * Decoding is total: corrupt input throws only `ProtocolError`.
  */
 import { unreachable } from "../base/Assert.ts"
 import { ProtocolError } from "../protocol/ProtocolError.ts"
@@ -16,9 +17,12 @@ import type { Point } from "../replication/Point.ts"
 
 const TAGS = ["Frame", "Acknowledgement", "Mismatch", "Refusal", "NotYet"] as const
 
-/** In the byte of `Frame.bulk`. Older nodes read it as true, which changes nothing for a frame without markers and batches. */
+/**
+ * A value of the `Frame.bulk` byte. Older nodes read it as true, which has no effect on a request without epoch starts
+ * or batches.
+ */
 const ACKNOWLEDGED = 2
-/** Where that byte is, counted from the session. */
+/** The position of the `Frame.bulk` byte, relative to the session field. */
 const BULK_AT = 60
 
 const BATCH_HEADER_BYTES = 24
@@ -39,13 +43,16 @@ const writePoint = (out: Writer, point: Point): void => {
 
 const readPoint = (input: Reader): Point => ({ epoch: input.int32(), offset: input.int64() })
 
-/** Before the first message: whom all that follow are from, and for. */
+/** Writes the sender and receiver of all following messages. Call this before the first message. */
 export const encodeReplicaEnds = (out: Writer, { from, to }: Pick<ReplicaMessage<Uint8Array>, "from" | "to">): void => {
   writeId(out, from)
   writeId(out, to)
 }
 
-/** Appends a message; `out.finish()` gives the parts of all, large batches as slices of the caller's memory. */
+/**
+ * Appends a message. `out.finish()` returns the buffers of all messages, with large batches as slices of the caller's
+ * memory.
+ */
 export const encodeReplicaMessage = (out: Writer, message: ReplicaMessage<Uint8Array>): void => {
   out.int8(TAGS.indexOf(message._tag))
   out.uuid(message.topicId)
@@ -95,21 +102,24 @@ const writeFrame = (out: Writer, frame: Frame<Uint8Array>): void => {
     out.int64(endOffset)
     out.int32(data.length)
   }
-  // Behind all headers, so that the receiver finds the batches in one piece, as they will lie in its log.
+  // The batches follow all headers, so that the receiver gets them contiguously, as they will be in its log.
   for (const { data } of frame.batches) {
     if (data.length <= COPIED_BYTES_MAX) out.copy(data)
     else out.slice(data)
   }
 }
 
-/** Whether the encoded message needs nothing of the caller's memory. */
+/** Returns whether the encoded message is a full copy, with no reference to the caller's memory. */
 export const isCopied = (message: ReplicaMessage<Uint8Array>): boolean => {
   if (message._tag !== "Frame") return true
   for (const { data } of message.batches) if (data.length > COPIED_BYTES_MAX) return false
   return true
 }
 
-/** Hands out the messages in `bytes[start, end)`, each before the next one is looked at; their batches are views of `bytes`. */
+/**
+ * Decodes the messages in `bytes[start, end)`, passing each to the callback before reading the next. Their batches are
+ * views of `bytes`.
+ */
 export const decodeReplicaMessages = (
   bytes: Uint8Array,
   start: number,
@@ -122,7 +132,7 @@ export const decodeReplicaMessages = (
   while (input.remaining > 0) take(readMessage(input, from, to))
 }
 
-/** With bytes of their own, for who keeps them beyond the call that brought them. */
+/** Copies batches, for a caller that keeps them after the decode callback returns. */
 export const ownedBatches = (batches: ReadonlyArray<Batch<Uint8Array>>): ReadonlyArray<Batch<Uint8Array>> =>
   batches.map((batch) => ({ ...batch, data: new Uint8Array(batch.data) }))
 
@@ -131,7 +141,10 @@ export const ownedFrame = (frame: Frame<Uint8Array>): Frame<Uint8Array> => ({
   batches: ownedBatches(frame.batches)
 })
 
-/** Each message is made at once, with all its fields: copying parts of it into a whole costs more than reading them. */
+/**
+ * Reads one message. Each is built as a single object literal, because merging partial objects costs more than reading
+ * the fields.
+ */
 const readMessage = (input: Reader, from: ReplicaId, to: ReplicaId): ReplicaMessage<Uint8Array> => {
   const tag = TAGS[input.int8()]
   const topicId = input.uuid()
@@ -163,7 +176,7 @@ const readMessage = (input: Reader, from: ReplicaId, to: ReplicaId): ReplicaMess
     case "NotYet":
       return { _tag: tag, topicId, partition, from, to, epoch, session: input.int32() }
     default:
-      throw new ProtocolError("a replica message of an unknown kind")
+      throw new ProtocolError("unknown replica message type")
   }
 }
 
@@ -209,7 +222,7 @@ const readFrame = (
     const baseOffset = headers.int64()
     const endOffset = headers.int64()
     const length = headers.int32()
-    if (length < 0) throw new ProtocolError("a batch of a negative length")
+    if (length < 0) throw new ProtocolError("a batch has a negative length")
     const at = input.take(length)
     batches.push({ epoch: batchEpoch, baseOffset, endOffset, data: input.bytes.subarray(at, at + length) })
   }

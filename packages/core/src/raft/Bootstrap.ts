@@ -1,47 +1,55 @@
 /**
- * Whether a node may begin a cluster (rule 18): decided from what the configured voters answered, by nobody's clock.
+ * Cluster bootstrap: decides whether a node may create a new cluster (rule 18), based on the responses of the
+ * configured voters and never on a timeout.
  *
- * Automatically only when *all* configured voters, this node included, say that they are empty: a majority is not enough, since
- * the others may hold a cluster whose majority was just wiped. One voter that holds a cluster is enough to join it instead. An
- * operator's explicit command begins a cluster of this node alone; the others join as learners.
+ * Automatic bootstrap requires *all* configured voters, including this node, to report that they are empty. A majority
+ * is not enough, because the remaining voters may hold a cluster whose majority was just wiped. If any voter holds a
+ * cluster, this node joins that cluster instead. An explicit operator command creates a cluster of this node alone, and
+ * the others join as learners.
  *
- * **What the shell keeps.** Only the node that begins has the configuration, until it is the first entry of the log. It is written to
- * disk before the machine is made with it, and given to the machine again at each start (`Recovered.bootstrap`); without that, a
- * crash in between would leave a cluster that nobody can lead. Who joins is given none.
+ * **The caller must persist the configuration.** Until it becomes the first log entry, only the bootstrapping node has
+ * it. Write it to disk before creating the state machine, and pass it in again at each start (`Recovered.bootstrap`).
+ * Otherwise a crash in between would leave a cluster that no node can lead. A joining node gets no configuration.
  *
- * It asks nobody and writes nothing. Whoever asks starts over with no answers after each restart: an answer names a directory, and
- * one that was formatted since makes another participant.
+ * This module does no I/O. The caller must collect the responses again after each restart, because a response names a
+ * directory, and a directory that was formatted since is a different participant.
  */
 import { assert } from "../base/Assert.ts"
 import { type Configuration, type Member, sameMember } from "./Entry.ts"
 import { majority } from "./Quorum.ts"
 
-/** What a configured voter says of itself. No answer: it is not in the map. */
+/** A configured voter's report of its own state. A voter that has not responded has no entry in the map. */
 export type BootstrapAnswer =
   | { readonly _tag: "Empty"; readonly directoryId: string }
-  /** It holds a log or a vote: there is, or was, a cluster. */
+  /** The voter has a log or a vote, so a cluster exists or once existed. */
   | { readonly _tag: "Holds"; readonly directoryId: string }
 
 export interface BootstrapState {
   readonly self: Member
-  /** This node's own disk has neither log nor vote nor snapshot. */
+  /** Whether this node's disk has no log, vote or snapshot. */
   readonly empty: boolean
-  /** Node ids of the configuration file. */
+  /** The voters' node ids from the configuration. */
   readonly configuredVoters: ReadonlyArray<number>
-  /** By node id; of other nodes than the configured ones nothing is believed. */
+  /** The responses by node id. Responses from nodes that are not configured voters are ignored. */
   readonly answers: ReadonlyMap<number, BootstrapAnswer>
-  /** An operator ordered it. */
+  /** Whether an operator has requested the bootstrap. */
   readonly explicit: boolean
 }
 
 export type BootstrapDecision =
-  /** Go on with what the disk holds. */
+  /** Continue from the state on disk. */
   | { readonly _tag: "Resume" }
-  /** Begin, with this configuration, once it is on disk: the same on every node that decides from the same directories. */
+  /**
+   * Create a cluster with this configuration, after persisting it. All nodes that see the same directories get the same
+   * configuration.
+   */
   | { readonly _tag: "Bootstrap"; readonly configuration: Configuration }
-  /** A cluster exists: ask this node to be taken in as a learner. */
+  /** A cluster exists: ask `node` to add this node as a learner. */
   | { readonly _tag: "Join"; readonly node: number }
-  /** Voters that have not answered, ascending; empty for a node that is no configured voter and waits for a cluster. */
+  /**
+   * Wait for the `missing` voters, in ascending order. The list is empty if this node is not a configured voter and is
+   * waiting for a cluster.
+   */
   | { readonly _tag: "Wait"; readonly missing: ReadonlyArray<number> }
 
 export function decideBootstrap(state: BootstrapState): BootstrapDecision {
@@ -64,14 +72,15 @@ export function decideBootstrap(state: BootstrapState): BootstrapDecision {
   assert(voters.length === configured.length, "automatic bootstrap needs every configured voter (rule 18)")
   assert(
     voters.some((voter) => sameMember(voter, state.self)),
-    "a node must take part in the cluster that it begins"
+    "a node must be a member of the cluster that it bootstraps"
   )
   return { _tag: "Bootstrap", configuration: { voters, learners: [] } }
 }
 
 /**
- * Whether this voter asks for votes at once, where nobody leads: the first among those that are here, if they are enough. So a cluster
- * that starts waits for no election timeout, and seldom has two candidates. Who is wrong about it is refused by all that hear a leader.
+ * Returns whether this voter should campaign immediately when there is no leader: it has the lowest id of the connected
+ * voters, and they are a majority. A starting cluster therefore waits for no election timeout, and rarely has two
+ * candidates. If a leader does exist, the voters that hear from it reject the campaign.
  */
 export const asksFirst = ({ voters }: Configuration, self: number, isHere: (node: number) => boolean): boolean => {
   const present = voters.filter(({ node }) => node === self || isHere(node))

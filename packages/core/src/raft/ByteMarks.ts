@@ -1,8 +1,9 @@
 /**
- * How many bytes of entries lie before an index, remembered coarsely after the entries themselves are gone from memory.
+ * An approximate record of how many entry bytes precede a log index, kept after the entries have left memory.
  *
- * A mark every so many bytes; when there are too many, every other one goes and the spacing doubles, so that the error stays a
- * small part of the whole. Owned by the log; only the decision when to make a snapshot relies on it.
+ * It stores one mark per fixed number of bytes. When there are too many marks, every second mark is dropped and the
+ * spacing doubles, so the error stays a small fraction of the total. The log owns it, and uses it only to decide when
+ * to take a snapshot.
  */
 const MARKS_MAX = 256
 const SPACING_BYTES = 16 * 1024
@@ -12,7 +13,7 @@ export class ByteMarks {
   readonly #indexes: Array<number> = []
   readonly #totals: Array<number> = []
 
-  /** Entries up to `index` have `totalBytes` together. Called for rising indexes. */
+  /** Records that the entries up to `index` total `totalBytes`. Indexes must increase. */
   note(index: number, totalBytes: number): void {
     const count = this.#totals.length
     if (count > 0 && totalBytes - this.#totals[count - 1]! < this.#spacingBytes) return
@@ -21,7 +22,7 @@ export class ByteMarks {
     if (this.#totals.length > MARKS_MAX) this.#thin()
   }
 
-  /** Marks at or beyond `index` no longer hold. */
+  /** Drops the marks at or after `index`. */
   cutFrom(index: number): void {
     while (this.#indexes.length > 0 && this.#indexes[this.#indexes.length - 1]! >= index) {
       this.#indexes.pop()
@@ -29,7 +30,10 @@ export class ByteMarks {
     }
   }
 
-  /** Total bytes at the last mark at or before `index`, or `fallbackBytes`; older marks are forgotten. */
+  /**
+   * Returns the total at the last mark at or before `index`, or `fallbackBytes` if there is none, and drops the marks
+   * up to there.
+   */
   takeUpTo(index: number, fallbackBytes: number): number {
     let passed = 0
     while (passed < this.#indexes.length && this.#indexes[passed]! <= index) passed++

@@ -1,12 +1,12 @@
 /**
- * A configuration as the payload of a log entry.
+ * The encoding of a Raft configuration as the payload of a log entry.
  *
  * ```
  * uint8   version, 0
- * varint  number of voters,   then each: varint node, varint length, directory id in UTF-8
- * varint  number of learners, then each the same
+ * varint  number of voters,   then for each: varint node, varint length, directory id in UTF-8
+ * varint  number of learners, then the same for each
  * ```
- * Unsigned varints. The order of members is kept: it is part of the configuration's bytes on every node.
+ * All varints are unsigned. The order of members is preserved, so the bytes are the same on every node.
  */
 import { assert } from "../base/Assert.ts"
 import { utf8Bytes, utf8Text } from "../base/Bytes.ts"
@@ -15,7 +15,10 @@ import type { Configuration, Member } from "./Entry.ts"
 
 const VERSION = 0
 
-/** Voters and learners together. Far above any sensible cluster; keeps every list by member bounded. */
+/**
+ * The maximum number of voters and learners combined. It is far above any sensible cluster size, and bounds every
+ * per-member list.
+ */
 export const MEMBERS_MAX = 256
 
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
@@ -55,7 +58,10 @@ function writeMembers(
   return pos
 }
 
-/** Undefined when the bytes are not a configuration: unknown version, cut off, too many members, or bytes left over. */
+/**
+ * Decodes a configuration. Returns undefined for an unknown version, truncated input, too many members or trailing
+ * bytes.
+ */
 export function decodeConfiguration(bytes: Uint8Array): Configuration | undefined {
   if (bytes.length < 1 || bytes[0] !== VERSION) return undefined
   const cursor: VarintCursor = { bytes, pos: 1, end: bytes.length }

@@ -1,8 +1,9 @@
 /**
- * Who leads: roles, terms and votes (Raft section 5.2, 5.4.1; dissertation 9.6 pre-vote, 6.2 check-quorum, 3.10 transfer).
+ * Raft leader election: roles, terms and votes (Raft sections 5.2 and 5.4.1; dissertation 9.6 pre-vote, 6.2
+ * check-quorum, 3.10 transfer).
  *
- * The only place where role and term change. A vote, and a request for votes, leaves the node when term and vote are durable, and
- * a candidate counts its own vote then as well: a crash can take back nothing that anybody has seen.
+ * Role and term change only in this module. A vote or a vote request is sent only once the term and vote are durable,
+ * and a candidate counts its own vote only then. So a crash can never undo anything that another node has seen.
  */
 import { assert } from "../base/Assert.ts"
 import { EMPTY_BYTES } from "../base/Bytes.ts"
@@ -15,7 +16,9 @@ import type { Participant } from "./Participant.ts"
 import { majority } from "./Quorum.ts"
 import { LeaderReads } from "./Reads.ts"
 
-/** Steps down, or up to a newer term. `leader` is known when an Append or a snapshot of that term said so. */
+/**
+ * Steps down, or adopts a newer term. `leader` is set if an Append or a snapshot of that term identified the leader.
+ */
 export function becomeFollower(p: Participant, term: number, leader: Member | undefined): void {
   assert(term >= p.term, "a participant must not go back to an older term")
   if (p.leadership !== undefined) {
@@ -23,7 +26,7 @@ export function becomeFollower(p: Participant, term: number, leader: Member | un
     p.restartElectionTimer()
   }
   if (term > p.term || leader === undefined || p.leader === undefined || !sameMember(leader, p.leader)) {
-    // Who was asked may not lead any more: whoever waits for its answer asks again.
+    // The old leader may no longer lead, so fail the reads that were forwarded to it. Their callers retry.
     for (const ticket of p.forwarded.takeAll()) p.readRefused(ticket)
     p.forgetFollowed()
     p.heardAtMs = Number.NEGATIVE_INFINITY
@@ -36,7 +39,7 @@ export function becomeFollower(p: Participant, term: number, leader: Member | un
   p.votes = []
 }
 
-/** Somebody wins the pre-vote, and gets the time that his disk needs. */
+/** Ends fast pre-vote retries, so that the winning candidate has time to write to its disk. */
 function endHurry(p: Participant): void {
   if (p.nowMs >= p.hurriesUntilMs) return
   p.hurriesUntilMs = Number.NEGATIVE_INFINITY
@@ -52,9 +55,10 @@ function leaveLeadership(p: Participant, leadership: Leadership): void {
 }
 
 /**
- * A live leader is heard: then nobody gets a vote here, so that a node that was cut off and comes back disturbs nobody
- * (dissertation 4.2.3). The same loyalty carries the lease (rule 28), and then it must outlive the term: a newer one, heard of from
- * anybody, takes back nothing of what this voter's answer gave the leader.
+ * Returns whether this node has heard from a live leader recently. If so, it grants no votes, so that a node that
+ * returns from a network partition cannot disrupt the cluster (dissertation 4.2.3). The leader's lease relies on the
+ * same guarantee (rule 28). With leases on, it therefore outlasts the term: learning of a newer term does not revoke
+ * what this voter's response gave the leader.
  */
 function hearsLeader(p: Participant): boolean {
   if (p.role === "leader") return true
@@ -62,27 +66,36 @@ function hearsLeader(p: Participant): boolean {
   return p.leader !== undefined && p.nowMs < p.heardAtMs + p.options.electionTimeoutMs
 }
 
-/** Rule 28: a restarted voter has forgotten whom it heard, so that with leases on it stays loyal for one election timeout. */
+/**
+ * Rule 28: a restarted voter has forgotten which leader it last heard from. With leases on, it therefore grants no
+ * votes for one election timeout.
+ */
 function mayHaveForgottenLeader(p: Participant): boolean {
   return p.options.lease && p.nowMs < p.startedAtMs + p.options.electionTimeoutMs
 }
 
-/** The election timer ran out. Whoever has no vote never asks for any: a learner, a node that was removed, an empty one. */
+/** Handles an election timeout. A node without a vote (a learner, a removed node or an empty node) never campaigns. */
 export function electionTimedOut(p: Participant): void {
   p.restartElectionTimer()
   p.missed = p.leader ?? p.missed
   if (p.mayCampaign) beginPreVote(p)
 }
 
-/** Between the voters who may take the place of a leader that is gone: as long as it takes to win, so that none hinders the next. */
+/**
+ * The delay between successive voters' campaigns after a leader fails. It is long enough to win an election, so that
+ * candidates do not interfere.
+ */
 const TURN_MS = 25
-/** Before the first one: the others lose their connection at the same time, and must have noticed. */
+/** The delay before the first campaign, so that the other voters have also noticed the lost connection. */
 const NOTICED_MS = 5
 
 /**
- * The connection to the leader broke: its process has most likely ended, and nobody waits for an election timeout to learn of it. One
- * after the other asks, in the order of the configuration. A leader that lives goes on: those who hear it grant no pre-vote, and its
- * next heartbeat renews the loyalty that is given up here. With leases that loyalty is a promise, and stays (rule 28).
+ * Handles a broken connection to the leader. Its process has most likely exited, so the voters do not wait for an
+ * election timeout. They campaign one after another, in configuration order.
+ *
+ * A leader that is still up is not affected: voters that hear from it grant no pre-vote, and its next heartbeat makes
+ * this node reject votes again. With leases on, this shortcut is disabled, because the lease relies on this node
+ * rejecting votes (rule 28).
  */
 export function leaderDisconnected(p: Participant, leader: Member): void {
   if (p.options.lease || p.role !== "follower" || p.leader === undefined || !sameMember(p.leader, leader)) return
@@ -94,7 +107,10 @@ export function leaderDisconnected(p: Participant, leader: Member): void {
   if (turn >= 0) p.electionDueMs = Math.min(p.electionDueMs, p.nowMs + NOTICED_MS + turn * TURN_MS)
 }
 
-/** By order of the shell, at once. Refused while it could break a lease that this voter itself carries (rule 28). */
+/**
+ * Starts a campaign immediately, at the caller's request. Does nothing if that could break a lease that relies on this
+ * voter (rule 28).
+ */
 export function campaign(p: Participant): void {
   if (p.role === "leader" || p.role === "candidate" || !p.mayCampaign) return
   if (p.options.lease && p.hasOtherVoters && (hearsLeader(p) || mayHaveForgottenLeader(p))) return
@@ -107,7 +123,8 @@ function beginPreVote(p: Participant): void {
   p.votes = [p.self]
   p.restartElectionTimer()
   if (isElected(p)) return beginElection(p, false)
-  // Who refuses may not have noticed yet, and may be unable to win himself.
+  // Retry soon: a voter that rejects this pre-vote may not have noticed the failure yet, and may be unable to win
+  // itself.
   if (p.nowMs < p.hurriesUntilMs) p.electionDueMs = Math.min(p.electionDueMs, p.nowMs + TURN_MS)
   const { lastIndex, lastTerm } = p.log
   for (const voter of p.membership.configuration.voters) {
@@ -131,9 +148,9 @@ function beginElection(p: Participant, transfer: boolean): void {
   }
 }
 
-/** Term and vote became durable. */
+/** Sends the held messages and counts this node's own vote, now that the term and vote are durable. */
 export function voteBecameDurable(p: Participant): void {
-  assert(p.persistence.hardStateDurable, "a vote must be durable before it counts or leaves")
+  assert(p.persistence.hardStateDurable, "a vote must be durable before it is counted or sent")
   for (const message of p.persistence.release()) p.send(message)
   if (p.role !== "candidate" || containsMember(p.votes, p.self)) return
   p.votes.push(p.self)
@@ -158,13 +175,15 @@ function becomeLeader(p: Participant): void {
   p.votes = []
   p.leadership = new Leadership(p.term, firstIndex, p.nowMs, p.options.electionTimeoutMs, new LeaderReads())
   p.leadership.follow(p.membership.configuration, p.self, firstIndex)
-  // Whoever joined with an empty disk learns from the log alone who votes, and could never campaign without it. The first entry of
-  // all: no snapshot can lie before it. Nobody joins a voter alone but by a change, which is an entry that says the same.
+  // Write the initial configuration as the very first entry, so that no snapshot precedes it. A node that joins with an
+  // empty disk learns the voters only from the log, and could never campaign otherwise. A lone voter skips this,
+  // because any node that joins it is added by a configuration entry.
   if (firstIndex === 1 && !p.isAlone) {
     const payload = encodeConfiguration(p.membership.configuration)
     p.append({ term: p.term, index: firstIndex, kind: EntryKind.Configuration, payload })
   }
-  // Nothing of earlier terms is committed by counting: an entry of the own term carries it (Raft section 5.4.2).
+  // Entries of earlier terms are never committed by counting replicas. They commit with an entry of the current term
+  // (Raft section 5.4.2).
   p.append({ term: p.term, index: p.log.lastIndex + 1, kind: EntryKind.Noop, payload: EMPTY_BYTES })
 }
 
@@ -177,13 +196,16 @@ export function onPreVote(p: Participant, m: PreVote): void {
   endHurry(p)
 }
 
-/** Two whose pre-votes cross would grant each other's and then split the vote: the longer log goes on, else the lower node. */
+/**
+ * Breaks the tie between two simultaneous pre-candidates, which would otherwise grant each other's pre-votes and then
+ * split the vote. The more up-to-date log continues, or else the lower node id.
+ */
 function givesWay(p: Participant, m: PreVote): boolean {
   if (!p.membership.isVoter(m.from)) return false
   return m.lastTerm !== p.log.lastTerm || m.lastIndex !== p.log.lastIndex || m.from.node < p.self.node
 }
 
-/** Only voters of the configuration in force count, directory id included (rule 18). */
+/** Counts a pre-vote. Only voters of the current configuration count, matched by node and directory id (rule 18). */
 export function onPreVoteResponse(p: Participant, m: PreVoteResponse): void {
   if (!p.membership.isVoter(m.from)) return
   if (!m.granted) {
@@ -196,15 +218,15 @@ export function onPreVoteResponse(p: Participant, m: PreVoteResponse): void {
 }
 
 /**
- * Also for candidates that this node's configuration does not know: it may be behind (dissertation 4.1). The candidate decides
- * by its own configuration whose votes count.
+ * Handles a vote request, even from a candidate that is not in this node's configuration, which may be out of date
+ * (dissertation 4.1). The candidate uses its own configuration to decide which votes count.
  */
 export function onVote(p: Participant, m: Vote): void {
   if (m.term < p.term) {
     p.send({ _tag: "VoteResponse", from: p.self, to: m.from, term: p.term, granted: false })
     return
   }
-  // The term is not adopted either: it would depose the leader all the same (dissertation 4.2.3).
+  // Do not adopt the term either, because that would also depose the leader (dissertation 4.2.3).
   if (mayHaveForgottenLeader(p) || (!m.transfer && hearsLeader(p))) return
   if (m.term > p.term) becomeFollower(p, m.term, undefined)
   const { vote } = p.persistence.hardState
@@ -220,17 +242,21 @@ export function onVote(p: Participant, m: Vote): void {
   else p.persistence.hold(response)
 }
 
-/** Only voters of the configuration in force count, directory id included (rule 18). */
+/** Counts a vote. Only voters of the current configuration count, matched by node and directory id (rule 18). */
 export function onVoteResponse(p: Participant, m: VoteResponse): void {
   if (!p.membership.isVoter(m.from)) return
   if (m.term > p.term) return becomeFollower(p, m.term, undefined)
   if (m.term < p.term || p.role !== "candidate" || !m.granted) return
   if (!containsMember(p.votes, m.from)) p.votes.push(m.from)
-  // The own vote is among them only once it is durable: a candidate must not lead a term that a crash would make it forget.
+  // The candidate's own vote is included only once it is durable, because it must not lead a term that it could forget
+  // in a crash.
   if (containsMember(p.votes, p.self) && isElected(p)) becomeLeader(p)
 }
 
-/** The leader hands over (dissertation 3.10): campaign without asking first and past everybody's loyalty. */
+/**
+ * Handles a leadership transfer (dissertation 3.10): campaigns without a pre-vote, and voters grant their votes even if
+ * they hear from the leader.
+ */
 export function onTimeoutNow(p: Participant, m: TimeoutNow): void {
   if (m.term !== p.term || p.role !== "follower" || !p.isVoter || p.log.isIncomplete) return
   if (p.leader === undefined || !sameMember(p.leader, m.from)) return

@@ -1,9 +1,9 @@
 /**
- * What a Raft log is made of, and who takes part in it.
+ * The basic Raft types: log entries, members and configurations.
  *
- * A participant is a node *and* the directory it keeps its log in: the directory id is made when a data directory is formatted,
- * so a node that comes back with an empty disk is another participant, and what it says under its old id counts for nothing
- * (replication rule 18). Payloads are opaque bytes that the log never looks into.
+ * A participant is identified by its node *and* the directory that holds its log. The directory id is generated when a
+ * data directory is formatted, so a node that comes back with an empty disk is a different participant and cannot act
+ * for its old identity (rule 18). Payloads are opaque to the log.
  */
 export interface Member {
   readonly node: number
@@ -11,8 +11,8 @@ export interface Member {
 }
 
 /**
- * Who votes and who only listens. Takes effect in a log as soon as the entry that carries it is appended, and is taken back
- * when that entry is truncated. Two successive configurations differ by one voter at most.
+ * The voters and learners of the log. A configuration takes effect as soon as its entry is appended, and is rolled back
+ * if that entry is truncated. Successive configurations differ by one voter at most.
  */
 export interface Configuration {
   readonly voters: ReadonlyArray<Member>
@@ -22,7 +22,10 @@ export interface Configuration {
 export const EMPTY_CONFIGURATION: Configuration = { voters: [], learners: [] }
 
 export const EntryKind = {
-  /** The first entry of a term: what lets a leader commit what earlier terms left (dissertation 3.6.2). Empty payload. */
+  /**
+   * The first entry of a term, which lets a leader commit entries from earlier terms (dissertation 3.6.2). Its payload
+   * is empty.
+   */
   Noop: 0,
   Command: 1,
   /** The payload is an encoded `Configuration`. */
@@ -32,28 +35,31 @@ export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind]
 
 export interface Entry {
   readonly term: number
-  /** Dense from 1; 0 means "before the first entry". */
+  /** Consecutive, starting at 1. Index 0 means "before the first entry". */
   readonly index: number
   readonly kind: EntryKind
   readonly payload: Uint8Array
 }
 
-/** What must survive a crash beside the entries. Written before anything that relies on it leaves the node. */
+/**
+ * The state that must survive a crash in addition to the entries. It is persisted before any message that depends on it
+ * is sent.
+ */
 export interface HardState {
   readonly term: number
-  /** Whom this node voted for in `term`. */
+  /** The member that this node voted for in `term`. */
   readonly vote: Member | null
 }
 
 export const INITIAL_HARD_STATE: HardState = { term: 0, vote: null }
 
-/** The log up to `index` replaced by the state it leads to. */
+/** The state that results from applying the log up to `index`. It replaces those entries. */
 export interface Snapshot {
   readonly index: number
   readonly term: number
-  /** The configuration in force at `index`. */
+  /** The configuration in effect at `index`. */
   readonly configuration: Configuration
-  /** Opaque: the state machine's own encoding. */
+  /** The state in the state machine's own encoding, opaque to Raft. */
   readonly payload: Uint8Array
 }
 

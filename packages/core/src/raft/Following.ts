@@ -1,8 +1,9 @@
 /**
- * A follower's side of replication: checks frames of the leader against the log, takes what is new, answers what is durable.
+ * The follower side of Raft replication: checks the leader's append requests against the log, appends new entries, and
+ * acknowledges them once they are durable.
  *
- * What is answered is the end of the prefix that frames of *this* leader in *this* term proved equal to its log and that is
- * durable here, never the end of the local log (rule 1): a tail that nobody has checked yet counts for nothing.
+ * The follower acknowledges only the durable prefix that requests from *this* leader in *this* term have proven to
+ * match. It never acknowledges its local log end (rule 1), because an unverified tail must not count.
  */
 import { assert } from "../base/Assert.ts"
 import { equalBytes } from "../base/Bytes.ts"
@@ -12,10 +13,10 @@ import type { Append, AppendResponse, SnapshotChunk } from "./Message.ts"
 import type { Participant } from "./Participant.ts"
 import { Assembly } from "./SnapshotAssembly.ts"
 
-/** Equal to the term of no entry. */
+/** A value that matches no entry's term. */
 const NO_TERM = -1
 
-/** A frame of the term's leader: whoever else wanted to lead this term has lost. */
+/** Follows the term's leader after a message from it. Any other candidate of this term has lost. */
 function follow(p: Participant, leader: Member): void {
   assert(p.role !== "leader", "a term must have one leader at most (Raft section 5.2)")
   if (p.role !== "follower" || p.leader === undefined) becomeFollower(p, p.term, leader)
@@ -28,7 +29,10 @@ function follow(p: Participant, leader: Member): void {
   p.restartElectionTimer()
 }
 
-/** `m.term` is the current term or older; newer terms were adopted by the caller. */
+/**
+ * Handles an append request. `m.term` is at most the current term, because the caller has already adopted any newer
+ * term.
+ */
 export function onAppend(p: Participant, m: Append): void {
   if (m.term < p.term) {
     refuseOldTerm(p, m.from)
@@ -39,73 +43,78 @@ export function onAppend(p: Participant, m: Append): void {
   if (m.round > following.round) following.round = m.round
   if (!agreesBefore(p, m)) {
     const at = p.log.lastAtMost(m.previousIndex, m.previousTerm)
-    assert(at !== undefined && at >= p.log.commitIndex, "logs must agree on what is committed (leader completeness)")
+    assert(at !== undefined && at >= p.log.commitIndex, "logs must agree on committed entries (leader completeness)")
     following.owesAppend = true
     following.owedMismatch = { previousIndex: m.previousIndex, hintTerm: p.log.termAt(at)!, hintIndex: at }
     return answerLeader(p)
   }
   const verifiedEnd = isOverloaded(p) ? m.previousIndex : takeEntries(p, m)
   if (verifiedEnd > following.verifiedIndex) following.verifiedIndex = verifiedEnd
-  // Rule 3: the commit index moves only over what this very frame has verified.
+  // Rule 3: the commit index advances only over entries that this request has verified.
   const commit = Math.min(m.commit, verifiedEnd)
   if (commit > p.log.commitIndex) p.log.commitTo(commit)
   dropPassedAssembly(p)
-  // What is not durable yet is answered by `advance`; a new round is answered at once all the same: a slow disk is not a dead node.
+  // `advance` acknowledges entries once they are durable. A new round is still acknowledged immediately, so that a slow
+  // disk does not look like a failed node.
   if (verifiedEnd <= p.persistence.persistedIndex || m.round > following.answeredRound) following.owesAppend = true
   answerLeader(p)
 }
 
-/** The directory was restored from a snapshot, or its disk lost synced writes. */
+/**
+ * Detects that this node has lost an entry that it acknowledged, because its directory was restored from a snapshot or
+ * its disk lost synced writes.
+ */
 export function noticeForgotten(p: Participant, { acknowledged, from, term }: Append): void {
   if (acknowledged === undefined || term < p.term || acknowledged.index <= p.log.commitIndex) return
   if (p.log.termAt(acknowledged.index) === acknowledged.term) return
   p.log.forgotten = acknowledged
-  // Its vote in this term may be lost too, and must not be cast again.
+  // Its vote in this term may have been lost too, so prevent it from voting again.
   if (p.persistence.hardState.vote === null) p.persistence.setHardState({ term: p.term, vote: from })
 }
 
 /**
- * The newer term in the answer makes a leader step down that nobody can follow any more. It echoes no round: rounds count within
- * a term, and the sender may lead this one by now, to whom an old number would be a proof that was never given.
+ * Rejects a message from an older term. The newer term in the response makes the stale leader step down. The response
+ * echoes no round: rounds are numbered per term, and if the sender leads the current term by now, it would mistake the
+ * old round for a confirmation.
  */
 function refuseOldTerm(p: Participant, to: Member): void {
   const { self: from, term } = p
   p.send({ _tag: "AppendResponse", from, to, term, round: 0, matchIndex: 0, mismatch: null })
 }
 
-/** The log matching property (Raft section 5.3), with the committed prefix known to agree. */
+/** Checks the log matching property (Raft section 5.3). The committed prefix is known to match. */
 function agreesBefore(p: Participant, m: Append): boolean {
   const term = p.log.termAt(m.previousIndex)
   if (m.previousIndex > p.log.commitIndex) return term === m.previousTerm
-  assert(term === undefined || term === m.previousTerm, "logs must agree on what is committed (leader completeness)")
+  assert(term === undefined || term === m.previousTerm, "logs must agree on committed entries (leader completeness)")
   return true
 }
 
 /**
- * Committed entries that the state machine has not caught up with are as many as may be: the frame's entries are not taken. The
- * leader sends them again. Uncommitted ones are bounded by the leader's `uncommittedBytesMax`.
+ * Returns whether too many committed entries are waiting to be applied. If so, new entries are not accepted, and the
+ * leader sends them again. Uncommitted entries are already bounded by the leader's `uncommittedBytesMax`.
  */
 function isOverloaded(p: Participant): boolean {
   return p.log.unappliedBytes > p.options.uncommittedBytesMax
 }
 
-/** Returns the end of what this frame verifies. */
+/** Appends the request's entries, and returns the last index that the request verifies. */
 function takeEntries(p: Participant, m: Append): number {
   let index = m.previousIndex
   for (const entry of m.entries) {
     assert(
       entry.index === index + 1 && entry.term <= m.term,
-      "entries of a frame must be consecutive, of terms up to its own"
+      "the entries of an append must be consecutive, with no term above the request's term"
     )
     index = entry.index
     if (index <= p.log.lastIndex) {
       const held = hasOtherContent(p, entry) ? NO_TERM : p.log.termAt(index)
       if (held === entry.term) continue
       if (index <= p.log.commitIndex) {
-        assert(held === undefined, "logs must agree on what is committed (leader completeness)")
+        assert(held === undefined, "logs must agree on committed entries (leader completeness)")
         continue
       }
-      // Rule 2: cut only where an entry contradicts the one held there; a frame that is a prefix of the log changes nothing.
+      // Rule 2: truncate only at a conflicting entry. A request that is a prefix of the log changes nothing.
       p.truncateFrom(index)
     }
     p.append(entry)
@@ -113,19 +122,22 @@ function takeEntries(p: Participant, m: Append): number {
   return index
 }
 
-/** A term can have two leaders, one after the other, if a voter that elected the first was restored from a snapshot. */
+/**
+ * Compares an entry's content with the local entry. Equal terms are not enough: a term can have two successive leaders
+ * if a voter that elected the first was restored from a snapshot.
+ */
 function hasOtherContent(p: Participant, entry: Entry): boolean {
   const held = p.log.entryAt(entry.index)
   return held !== undefined && (held.kind !== entry.kind || !equalBytes(held.payload, entry.payload))
 }
 
-/** The first index at which a current leader's message proves that the two logs differ. Changes nothing. */
+/** Returns the first index at which a current leader's message proves that the two logs differ. Has no side effects. */
 export function contradictedAt(p: Participant, m: Append | SnapshotChunk): number | undefined {
   if (m.term < p.term) return undefined
   const differs = (index: number, term: number) => (p.log.termAt(index) ?? term) !== term
   if (m._tag === "SnapshotChunk") return differs(m.snapshotIndex, m.snapshotTerm) ? m.snapshotIndex : undefined
   const last = Math.min(m.previousIndex, p.log.lastIndex)
-  // Terms never fall along a log, so the leader has none of the entries of later terms up to there.
+  // Terms never decrease along a log, so the leader has no entry with a higher term up to this index.
   if ((p.log.termAt(last) ?? 0) > m.previousTerm) return (p.log.lastAtMost(last, m.previousTerm) ?? 0) + 1
   if (differs(m.previousIndex, m.previousTerm)) return m.previousIndex
   return m.entries.find((entry) => differs(entry.index, entry.term) || hasOtherContent(p, entry))?.index
@@ -146,7 +158,10 @@ export function onSnapshotChunk(p: Participant, m: SnapshotChunk): void {
   answerLeader(p)
 }
 
-/** Appends overtook the transfer, or it was done before: a snapshot's end is committed, so the log agrees up to there. */
+/**
+ * Handles a snapshot that is not needed, because appends overtook it or it was already installed. A snapshot covers
+ * only committed entries, so the log matches up to its index.
+ */
 function alreadyHeld(p: Participant, m: SnapshotChunk): void {
   const { following, log } = p
   if (m.snapshotIndex > following.verifiedIndex) following.verifiedIndex = m.snapshotIndex
@@ -155,7 +170,7 @@ function alreadyHeld(p: Participant, m: SnapshotChunk): void {
   if (m.snapshotIndex > following.owedSnapshotIndex) following.owedSnapshotIndex = m.snapshotIndex
 }
 
-/** Committed up to its end without it: the chunks that came so far are of no use and hold memory. */
+/** Discards a partly received snapshot once the commit index has passed it, to free its memory. */
 function dropPassedAssembly(p: Participant): void {
   const { assembly } = p.following
   if (assembly === undefined || assembly.snapshotIndex > p.log.commitIndex) return
@@ -166,7 +181,7 @@ function dropPassedAssembly(p: Participant): void {
 function assemble(p: Participant, m: SnapshotChunk): void {
   const following = p.following
   const current = following.assembly
-  // A chunk of an older snapshot than the one coming in is late: the leader has gone on.
+  // Ignore a late chunk of an older snapshot. The leader has moved on to a newer snapshot.
   if (current !== undefined && m.snapshotIndex < current.snapshotIndex) return
   if (current === undefined || !current.belongs(m)) following.assembly = new Assembly(m)
   const assembly = following.assembly!
@@ -180,7 +195,10 @@ function assemble(p: Participant, m: SnapshotChunk): void {
   install(p, assembly)
 }
 
-/** The whole log gives way: it contradicts the snapshot or ends before it. Handed to the state machine once durable. */
+/**
+ * Replaces the whole log, which conflicts with the snapshot or ends before it. The snapshot is applied once it is
+ * durable.
+ */
 function install(p: Participant, assembly: Assembly): void {
   const snapshot = assembly.finish()
   const agreedIndex = p.log.commitIndex
@@ -193,7 +211,10 @@ function install(p: Participant, assembly: Assembly): void {
   p.following.owedSnapshotIndex = snapshot.index
 }
 
-/** Sends what is owed and may be said: nothing before the term is durable, nothing beyond what is durable. */
+/**
+ * Sends the pending responses to the leader. Nothing is sent until the term is durable, and only durable entries are
+ * acknowledged.
+ */
 export function answerLeader(p: Participant): void {
   if (p.role !== "follower" || p.leader === undefined || !p.persistence.hardStateDurable) return
   const { following, leader, term, self } = p
@@ -210,7 +231,7 @@ export function answerLeader(p: Participant): void {
     p.send({ _tag: "SnapshotResponse", ...envelope, snapshotIndex: installed, receivedBytes: 0, installed: true })
   }
   const matchIndex = Math.min(following.verifiedIndex, persistedIndex)
-  assert(matchIndex <= p.log.lastIndex, "a follower must not answer beyond its log")
+  assert(matchIndex <= p.log.lastIndex, "a follower must not acknowledge beyond the end of its log")
   if (!following.owesAppend && matchIndex <= following.answeredMatch) return
   const mismatch = following.owedMismatch
   following.owesAppend = false

@@ -1,8 +1,8 @@
 /**
- * What exists only while this participant leads one term: peers, rounds, the timers of a leader. Thrown away when it steps down.
+ * The leader's state for one term: its peers, rounds and timers. It is discarded when the leader steps down.
  *
- * A round is one broadcast. Its send time is kept, since an acknowledged round proves leadership from *then* on, not from when
- * the answer came: the lease (rule 28) and ReadIndex count it so.
+ * A round is one broadcast. Its send time is recorded because an acknowledged round proves leadership as of when it was
+ * *sent*, not when the response arrived. The lease (rule 28) and ReadIndex both rely on that.
  */
 import { assert } from "../base/Assert.ts"
 import { type Configuration, type Member, sameMember } from "./Entry.ts"
@@ -10,36 +10,42 @@ import { Progress } from "./Progress.ts"
 import { majority, reachedByMajority } from "./Quorum.ts"
 import type { LeaderReads } from "./Reads.ts"
 
-/** Rounds whose send time is remembered. An acknowledgement that is older extends no lease. */
+/** The number of rounds whose send time is remembered. Acknowledging an older round does not extend the lease. */
 const ROUNDS_REMEMBERED = 64
 
 export interface Handover {
   readonly target: Member
   readonly deadlineMs: number
-  /** TimeoutNow is out. */
+  /** Whether TimeoutNow has been sent. */
   ordered: boolean
 }
 
 export class Leadership {
   readonly term: number
-  /** The entry of this term that must be committed before anything counts as known to be committed (dissertation 3.6.2, 6.4). */
+  /**
+   * The first entry of this term. The leader does not know the true commit index until this entry is committed
+   * (dissertation 3.6.2, 6.4).
+   */
   readonly firstIndex: number
-  /** In the order of the configuration: voters, then learners. */
+  /** The peers in configuration order: voters, then learners. */
   peers: ReadonlyArray<Progress> = []
   readonly reads: LeaderReads
   round = 0
-  /** The newest round that reads asked for. */
+  /** The latest round that was started for reads. */
   readRound = 0
   roundWanted = true
   heartbeatDueMs: number
   checkQuorumDueMs: number
   handover: Handover | undefined = undefined
   /**
-   * Once TimeoutNow was sent, its receiver may campaign past everybody's loyalty at any later moment of this term: there is no
-   * lease any more in this term, even if the handover is abandoned (rule 28).
+   * Whether TimeoutNow was sent in this term. Its receiver may then win an election at any later time, so there is no
+   * lease for the rest of the term, even if the transfer is aborted (rule 28).
    */
   leaseGivenUp = false
-  /** The last entry that its proposer was told of before its commit: reads reach at least so far. */
+  /**
+   * The last entry that was acknowledged to its proposer before it was committed. Reads must wait for at least this
+   * index.
+   */
   announcedIndex = 0
   #confirmedAtMs = Number.NEGATIVE_INFINITY
   readonly #roundSentAtMs = new Float64Array(ROUNDS_REMEMBERED)
@@ -58,7 +64,7 @@ export class Leadership {
     return undefined
   }
 
-  /** Peers follow the configuration in force; one that stays keeps its progress. */
+  /** Updates the peers to match the configuration. Existing peers keep their progress. */
   follow(configuration: Configuration, self: Member, next: number): void {
     const peers: Array<Progress> = []
     for (const member of [...configuration.voters, ...configuration.learners]) {
@@ -73,7 +79,10 @@ export class Leadership {
     this.#roundSentAtMs[this.round % ROUNDS_REMEMBERED] = nowMs
   }
 
-  /** The newest round that a majority of the voters answered; this leader counts for itself only while it is a voter. */
+  /**
+   * Returns the latest round that a majority of the voters has acknowledged. The leader counts itself only while it is
+   * a voter.
+   */
   confirmedRound(configuration: Configuration, self: Member): number {
     const values = this.#scratch
     values.length = 0
@@ -83,14 +92,20 @@ export class Leadership {
     return reachedByMajority(values)
   }
 
-  /** When the newest of these was sent: since then this leader knows of no other one. */
+  /**
+   * Returns the send time of the latest confirmed round, the last moment at which this leader is known to have been the
+   * only leader.
+   */
   confirmedAtMs(configuration: Configuration, self: Member): number {
     const sentAtMs = this.roundSentAtMs(this.confirmedRound(configuration, self))
     if (sentAtMs !== undefined) this.#confirmedAtMs = sentAtMs
     return this.#confirmedAtMs
   }
 
-  /** What a majority of the voters holds durably. Learners do not count; a leader that removes itself does not either. */
+  /**
+   * Returns the highest index that is durable on a majority of the voters. Learners do not count, and neither does a
+   * leader that is removing itself.
+   */
   quorumMatch(configuration: Configuration, self: Member, persistedIndex: number): number {
     const values = this.#scratch
     values.length = 0
@@ -100,14 +115,17 @@ export class Leadership {
     return reachedByMajority(values)
   }
 
-  /** When `round` was sent; undefined when it is too long ago or none was. */
+  /** Returns when `round` was sent, or undefined if it is too old or no round was sent. */
   roundSentAtMs(round: number): number | undefined {
     assert(round <= this.round, "a round must be sent before it is confirmed")
     if (round === 0 || this.round - round >= ROUNDS_REMEMBERED) return undefined
     return this.#roundSentAtMs[round % ROUNDS_REMEMBERED]!
   }
 
-  /** Check-quorum (dissertation 6.2): did a majority answer since the last time? Asks and starts over. */
+  /**
+   * Returns whether a majority has responded since the last call, and starts a new period (check-quorum, dissertation
+   * 6.2).
+   */
   heardFromMajority(configuration: Configuration, self: Member): boolean {
     let heard = 0
     for (const voter of configuration.voters) {

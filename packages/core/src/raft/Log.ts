@@ -1,25 +1,25 @@
 /**
- * The log of one participant as it stands in memory: what it holds, not what is durable (that is `Persistence`).
+ * The in-memory Raft log of one participant. `Persistence` tracks which part of it is durable.
  *
  * ```
  *   snapshot.index      cacheFirst               appliedIndex   commitIndex      lastIndex
- *   ──────┤ on disk only    │ cached for peers behind │  to apply   │  uncommitted   │
+ *   ──────┤ on disk only    │ cached for slow peers   │  to apply   │  uncommitted   │
  * ```
- * Entries above `appliedIndex` are always cached; below, as many as `cacheBytesMax` allows. Terms of entries that left the cache
- * are kept as runs (one for each term), so that `termAt` answers for everything above the newest snapshot.
+ * Entries above `appliedIndex` are always cached, and older entries are cached up to `cacheBytesMax`. The terms of
+ * evicted entries are kept as runs, one per term, so that `termAt` works for every index above the latest snapshot.
  *
- * It knows no peers, roles or disks, and decides nothing: it holds and asserts.
+ * The log knows nothing about peers, roles or disks. It only stores entries and asserts its invariants.
  */
 import { assert } from "../base/Assert.ts"
 import { ByteMarks } from "./ByteMarks.ts"
 import type { Configuration, Entry, EntryId, Snapshot } from "./Entry.ts"
 
-/** What an entry costs beside its payload, so that empty ones are bounded too. */
+/** The size charged for an entry in addition to its payload, so that empty entries are bounded too. */
 export const ENTRY_OVERHEAD_BYTES = 32
 
 export const entryBytes = (entry: Entry): number => entry.payload.length + ENTRY_OVERHEAD_BYTES
 
-/** The newest snapshot that is durable here, without its payload. */
+/** The latest locally durable snapshot, without its payload. */
 export interface SnapshotPoint {
   readonly index: number
   readonly term: number
@@ -35,14 +35,17 @@ export class RaftLog {
   #cacheFirst: number
   #lastIndex: number
   #lastTerm: number
-  /** Where each term begins, ascending; the first run begins at `#floor`, the lowest index whose term is known. */
+  /**
+   * The first index of each term, ascending. The first run starts at `#floor`, the lowest index whose term is known.
+   */
   #runFirsts: Array<number>
   #runTerms: Array<number>
   #floor: number
   #commitIndex: number
   #appliedIndex = 0
   #cacheBytes = 0
-  // Running totals of bytes: differences say how much lies between two of the indexes.
+  // Running byte totals. The difference between two totals is the size of the entries between the corresponding
+  // indexes.
   #appendedBytes = 0
   #committedBytes = 0
   #appliedBytes = 0
@@ -66,7 +69,7 @@ export class RaftLog {
   get snapshot(): SnapshotPoint {
     return this.#snapshot
   }
-  /** First index that can be sent to a peer or applied; `lastIndex + 1` when nothing is cached. */
+  /** The first index that can be sent to a peer or applied, or `lastIndex + 1` if nothing is cached. */
   get cacheFirst(): number {
     return this.#cacheFirst
   }
@@ -76,11 +79,11 @@ export class RaftLog {
   get lastTerm(): number {
     return this.#lastTerm
   }
-  /** Never falls. Invariant: commitIndex <= lastIndex. */
+  /** Never decreases. Invariant: commitIndex <= lastIndex. */
   get commitIndex(): number {
     return this.#commitIndex
   }
-  /** What the state machine has confirmed. Invariant: appliedIndex <= commitIndex. */
+  /** The last index that the state machine has applied. Invariant: appliedIndex <= commitIndex. */
   get appliedIndex(): number {
     return this.#appliedIndex
   }
@@ -93,12 +96,12 @@ export class RaftLog {
   get unappliedBytes(): number {
     return this.#committedBytes - this.#appliedBytes
   }
-  /** Coarse, see `ByteMarks`. */
+  /** An approximation; see `ByteMarks`. */
   get bytesSinceSnapshot(): number {
     return this.#appendedBytes - this.#snapshotBytes
   }
 
-  /** Undefined: below what is known, or beyond the end. */
+  /** Returns the term at `index`, or undefined if the index was compacted or is beyond the end. */
   termAt(index: number): number | undefined {
     if (index > this.#lastIndex || index < this.#floor) return undefined
     return this.#runTerms[this.#runOf(index)]!
@@ -108,12 +111,12 @@ export class RaftLog {
     return index < this.#cacheFirst || index > this.#lastIndex ? undefined : this.#slots[index - this.#slotFirst]
   }
 
-  /** Whether a peer that holds everything below `next` can be served from here. */
+  /** Returns whether a peer that has every entry below `next` can be served from the cache. */
   reaches(next: number): boolean {
     return next - 1 >= this.#floor && next >= this.#cacheFirst && next <= this.#lastIndex + 1
   }
 
-  /** The log has not regained what it has forgotten. */
+  /** Whether the log has yet to regain an acknowledged entry that it lost. */
   get isIncomplete(): boolean {
     return this.#isBeforeForgotten(this.#lastIndex, this.#lastTerm)
   }
@@ -123,15 +126,18 @@ export class RaftLog {
     return forgotten !== undefined && (term < forgotten.term || (term === forgotten.term && index < forgotten.index))
   }
 
-  /** Raft section 5.4.1: the later last term wins, then the longer log. */
+  /**
+   * Returns whether a candidate's log is at least as up to date as this log: the higher last term wins, then the longer
+   * log (Raft section 5.4.1).
+   */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
     if (this.#isBeforeForgotten(lastIndex, lastTerm)) return false
     return lastTerm > this.#lastTerm || (lastTerm === this.#lastTerm && lastIndex >= this.#lastIndex)
   }
 
   /**
-   * The largest index <= `index` whose term is <= `term`: what a mismatch is answered with, and how the answer is used.
-   * Undefined when it lies below what is known here.
+   * Returns the largest index <= `index` whose term is <= `term`, or undefined if that index was compacted. Followers
+   * use it to compute a mismatch hint, and leaders to apply one.
    */
   lastAtMost(index: number, term: number): number | undefined {
     let at = Math.min(index, this.#lastIndex)
@@ -145,7 +151,7 @@ export class RaftLog {
 
   append(entry: Entry): void {
     assert(entry.index === this.#lastIndex + 1, "an entry must follow the last one")
-    assert(entry.term >= this.#lastTerm, "terms must not fall along a log")
+    assert(entry.term >= this.#lastTerm, "terms must not decrease along a log")
     if (entry.term !== this.#lastTerm) {
       this.#runFirsts.push(entry.index)
       this.#runTerms.push(entry.term)
@@ -159,10 +165,10 @@ export class RaftLog {
     this.#marks.note(entry.index, this.#appendedBytes)
   }
 
-  /** Cuts `index` and everything after it. */
+  /** Removes the entry at `index` and all later entries. */
   truncateFrom(index: number): void {
-    assert(index > this.#commitIndex, "a committed entry must never be cut")
-    assert(index <= this.#lastIndex && index >= this.#cacheFirst, "a cut must lie inside the log")
+    assert(index > this.#commitIndex, "a committed entry must never be truncated")
+    assert(index <= this.#lastIndex && index >= this.#cacheFirst, "the truncation index must be inside the log")
     for (let at = this.#lastIndex; at >= index; at--) {
       const bytes = entryBytes(this.#slots.pop()!)
       this.#cacheBytes -= bytes
@@ -178,22 +184,22 @@ export class RaftLog {
   }
 
   commitTo(index: number): void {
-    assert(index >= this.#commitIndex, "the commit index must never fall")
+    assert(index >= this.#commitIndex, "the commit index must not decrease")
     assert(index <= this.#lastIndex, "the commit index must not pass the end of the log")
     for (let at = this.#commitIndex + 1; at <= index; at++) this.#committedBytes += entryBytes(this.entryAt(at)!)
     this.#commitIndex = index
   }
 
   appliedTo(index: number): void {
-    assert(index <= this.#commitIndex, "only what is committed may be applied")
-    // What was applied before a snapshot from the leader replaced the log has left the totals with it.
+    assert(index <= this.#commitIndex, "only committed entries may be applied")
+    // Skip entries covered by a snapshot from the leader. Installing it already accounted for their bytes.
     for (let at = Math.max(this.#appliedIndex, this.#snapshot.index) + 1; at <= index; at++) {
       this.#appliedBytes += entryBytes(this.entryAt(at)!)
     }
     this.#appliedIndex = index
   }
 
-  /** Drops applied entries from the cache, oldest first, until `bytesMax` fit. */
+  /** Evicts applied entries, oldest first, until the cache fits in `bytesMax`. */
   evict(bytesMax: number): void {
     while (this.#cacheBytes > bytesMax && this.#cacheFirst <= this.#appliedIndex) {
       const slot = this.#cacheFirst - this.#slotFirst
@@ -205,19 +211,19 @@ export class RaftLog {
     this.#raiseFloor()
   }
 
-  /** A newer snapshot of this log is durable. Cached entries stay for peers that are a little behind. */
+  /** Records that a newer local snapshot is durable. Cached entries are kept for peers that lag slightly. */
   compacted(snapshot: SnapshotPoint): void {
     assert(snapshot.index > this.#snapshot.index, "a snapshot must be newer than the one before")
-    assert(snapshot.index <= this.#appliedIndex, "a snapshot must not hold what is not applied")
+    assert(snapshot.index <= this.#appliedIndex, "a snapshot must not include unapplied entries")
     assert(this.termAt(snapshot.index) === snapshot.term, "a snapshot must carry the term of its last entry")
     this.#snapshot = snapshot
     this.#snapshotBytes = this.#marks.takeUpTo(snapshot.index, this.#snapshotBytes)
     this.#raiseFloor()
   }
 
-  /** The whole log is replaced by a snapshot from the leader. */
+  /** Replaces the whole log with a snapshot from the leader. */
   replacedBy(snapshot: Snapshot): void {
-    assert(snapshot.index > this.#commitIndex, "a snapshot must not take back what is committed")
+    assert(snapshot.index > this.#commitIndex, "a snapshot must not roll back committed entries")
     this.#snapshot = { ...snapshot, totalBytes: snapshot.payload.length }
     this.#slots = []
     this.#slotFirst = snapshot.index + 1
@@ -255,7 +261,10 @@ export class RaftLog {
     this.#slotFirst = this.#cacheFirst
   }
 
-  /** Terms are needed above the snapshot (votes, commits) and above the cache's start (the entry before the first sent). */
+  /**
+   * Discards terms that are no longer needed. They are needed from the snapshot on (for votes and commits), and from
+   * the entry before the cache (for appends).
+   */
   #raiseFloor(): void {
     const floor = Math.min(this.#snapshot.index, this.#cacheFirst - 1)
     if (floor <= this.#floor) return

@@ -1,10 +1,11 @@
 /**
- * Who takes part, by log index, and which changes are allowed.
+ * Raft membership: the configuration at each log index, and the rules for changing it.
  *
- * A configuration is in force as soon as its entry is in the log, committed or not, and is taken back when the entry is cut
- * (dissertation 4.1). Changes differ by one voter, so that any majority of the old and any of the new meet; two of them must not
- * be under way at once, and none before the leader has committed an entry of its own term (the flaw of the first publication of
- * single-server changes). Those two conditions need the log: they are `Proposing.changeMembership`.
+ * A configuration takes effect as soon as its entry is in the log, committed or not, and is rolled back if the entry is
+ * truncated (dissertation 4.1). Each change affects one voter at most, so any old majority overlaps any new majority.
+ * Only one change may be in progress at a time, and none before the leader has committed an entry of its own term (the
+ * bug in the originally published single-server algorithm). Those two conditions depend on the log, so
+ * `Proposing.changeMembership` checks them.
  */
 import { assert } from "../base/Assert.ts"
 import { MEMBERS_MAX } from "./ConfigurationCodec.ts"
@@ -32,7 +33,7 @@ export const sameConfiguration = (a: Configuration, b: Configuration): boolean =
   sameMembers(a.voters, b.voters) && sameMembers(a.learners, b.learners)
 
 export class Membership {
-  /** Ascending; the first one is that of the snapshot or of the bootstrap. */
+  /** The configurations in log order. The first comes from the snapshot or the bootstrap. */
   #history: Array<InForce>
   #latest: InForce
 
@@ -44,7 +45,7 @@ export class Membership {
   get configuration(): Configuration {
     return this.#latest.configuration
   }
-  /** Index of the entry that carries the configuration in force; 0: the bootstrap or a snapshot. */
+  /** The index of the entry with the current configuration, or 0 if it came from the bootstrap or a snapshot. */
   get fromIndex(): number {
     return this.#latest.fromIndex
   }
@@ -53,7 +54,10 @@ export class Membership {
     return containsMember(this.#latest.configuration.voters, member)
   }
 
-  /** A voter of the configuration before the one in force: whoever is being removed is one until that is committed. */
+  /**
+   * Returns whether the member was a voter in the previous configuration. A voter that is being removed stays one until
+   * the removal is committed.
+   */
   wasVoter(member: Member): boolean {
     const before = this.#history.at(-2)
     return before !== undefined && containsMember(before.configuration.voters, member)
@@ -63,7 +67,7 @@ export class Membership {
     return this.isVoter(member) || containsMember(this.#latest.configuration.learners, member)
   }
 
-  /** In force at `index`; undefined for what lies before the newest snapshot. */
+  /** Returns the configuration in effect at `index`, or undefined if the index is before the latest snapshot. */
   at(index: number): Configuration | undefined {
     for (let i = this.#history.length - 1; i >= 0; i--) {
       if (this.#history[i]!.fromIndex <= index) return this.#history[i]!.configuration
@@ -77,7 +81,7 @@ export class Membership {
     this.#history.push(this.#latest)
   }
 
-  /** Returns whether a configuration was taken back. */
+  /** Handles a log truncation. Returns whether a configuration was rolled back. */
   truncatedFrom(index: number): boolean {
     const before = this.#history.length
     while (this.#history.length > 1 && this.#history[this.#history.length - 1]!.fromIndex >= index) this.#history.pop()
@@ -85,7 +89,7 @@ export class Membership {
     return this.#history.length < before
   }
 
-  /** A snapshot up to `index` is durable: what was replaced before it is forgotten. */
+  /** Drops the configurations that were superseded by `index`, once a snapshot up to there is durable. */
   compacted(index: number): void {
     let kept = 0
     while (kept + 1 < this.#history.length && this.#history[kept + 1]!.fromIndex <= index) kept++
@@ -98,7 +102,7 @@ export class Membership {
   }
 }
 
-/** The configuration after the change; undefined when it makes no sense for the one in force. */
+/** Returns the configuration after the change, or undefined if the change is invalid for the current configuration. */
 export function changedConfiguration(before: Configuration, change: MembershipChange): Configuration | undefined {
   const { voters, learners } = before
   const { member } = change
@@ -109,7 +113,7 @@ export function changedConfiguration(before: Configuration, change: MembershipCh
       if (isVoter || isLearner || voters.length + learners.length >= MEMBERS_MAX) return undefined
       return { voters, learners: [...learners, member] }
     case "PromoteLearner":
-      // Rule 18: the voter that had this node's old directory stays in the denominator until it is removed; one node, one vote.
+      // Rule 18: one node, one vote. The voter with this node's old directory still counts until it is removed.
       if (!isLearner || voters.some((voter) => voter.node === member.node)) return undefined
       return { voters: [...voters, member], learners: learners.filter((one) => !sameMember(one, member)) }
     case "RemoveMember":
@@ -122,7 +126,10 @@ export function changedConfiguration(before: Configuration, change: MembershipCh
   }
 }
 
-/** How many voters two configurations do not share: at most one between successive ones (dissertation 4.1). */
+/**
+ * Returns the number of voters that are in only one of the configurations. For successive configurations it is at most
+ * 1 (dissertation 4.1).
+ */
 export function voterDifference(a: Configuration, b: Configuration): number {
   let difference = 0
   for (const voter of a.voters) if (!containsMember(b.voters, voter)) difference++

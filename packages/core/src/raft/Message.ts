@@ -1,10 +1,10 @@
 /**
- * What Raft participants say to each other. Plain data; how it travels (FIFO a peer, bounded) is the shell's matter, and the
- * machine stays safe when messages are lost, doubled, delayed or reordered.
+ * The messages between Raft participants, as plain data. The caller handles transport (a bounded FIFO queue per peer).
+ * The state machine stays safe if messages are lost, duplicated, delayed or reordered.
  *
- * Every message names the participant it comes from and the one it is meant for, directory ids included, and the sender's
- * term. A `round` numbers the leader's broadcasts within its term and is echoed: an answer proves that its sender still
- * followed this leader *after* that round was sent, which is what check-quorum, ReadIndex and the lease count.
+ * Every message has its sender and receiver, including their directory ids, and the sender's term. A `round` numbers
+ * the leader's broadcasts within its term, and responses echo it. A response therefore proves that its sender still
+ * followed this leader *after* that round was sent, which check-quorum, ReadIndex and the lease rely on.
  */
 import type { Configuration, Entry, EntryId, Member } from "./Entry.ts"
 
@@ -14,7 +14,7 @@ interface Envelope {
   readonly term: number
 }
 
-/** Asks whether an election could be won, in the term that the candidate would take; changes nothing at the receiver. */
+/** Asks whether the sender could win an election in the next term. It changes no state on the receiver. */
 export interface PreVote extends Envelope {
   readonly _tag: "PreVote"
   readonly lastIndex: number
@@ -30,7 +30,10 @@ export interface Vote extends Envelope {
   readonly _tag: "Vote"
   readonly lastIndex: number
   readonly lastTerm: number
-  /** By order of the old leader (TimeoutNow): a voter need not wait until it misses that leader. */
+  /**
+   * Whether the old leader requested this election (TimeoutNow), so that voters need not wait for that leader to time
+   * out.
+   */
   readonly transfer: boolean
 }
 
@@ -39,7 +42,7 @@ export interface VoteResponse extends Envelope {
   readonly granted: boolean
 }
 
-/** Entries behind `previousIndex`, none for a heartbeat or a probe. */
+/** An append request with the entries after `previousIndex`. A heartbeat or probe may have no entries. */
 export interface Append extends Envelope {
   readonly _tag: "Append"
   readonly previousIndex: number
@@ -49,8 +52,9 @@ export interface Append extends Envelope {
   readonly commit: number
   readonly round: number
   /**
-   * The last entry that the receiver's directory acknowledged in this term; sent while the leader is not sure of the receiver's log.
-   * Only a later term can truncate that entry, so a log without it went back in time, however late this message arrives.
+   * The last entry that the receiver's directory acknowledged in this term, sent while the leader is unsure of the
+   * receiver's log. Only a later term can truncate that entry, so a log that lacks it has lost data, however late this
+   * message arrives.
    */
   readonly acknowledged?: EntryId
 }
@@ -58,15 +62,24 @@ export interface Append extends Envelope {
 export interface AppendResponse extends Envelope {
   readonly _tag: "AppendResponse"
   readonly round: number
-  /** End of the prefix that was checked against this leader in this term and is durable here: never the local log end. */
+  /**
+   * The end of the prefix that was verified against this leader in this term and is durable. Never simply the local log
+   * end.
+   */
   readonly matchIndex: number
-  /** Set when the entry at `previousIndex` did not match: the largest term <= previousTerm held here and where it ends. */
+  /**
+   * Set if the entry at `previousIndex` did not match. The hint is the follower's largest term <= previousTerm, and the
+   * index at which that term ends.
+   */
   readonly mismatch: { readonly previousIndex: number; readonly hintTerm: number; readonly hintIndex: number } | null
-  /** With a mismatch: the log lacks the entry in `Append.acknowledged`, so the leader must lower the match index. */
+  /**
+   * Set with a mismatch if the log lacks the entry in `Append.acknowledged`, so that the leader must lower the match
+   * index.
+   */
   readonly forgot?: boolean
 }
 
-/** Part of a snapshot. Chunks of one snapshot go out in order, a bounded number in flight. */
+/** Part of a snapshot. The chunks of a snapshot are sent in order, with a bounded number in flight. */
 export interface SnapshotChunk extends Envelope {
   readonly _tag: "SnapshotChunk"
   readonly round: number
@@ -82,13 +95,13 @@ export interface SnapshotResponse extends Envelope {
   readonly _tag: "SnapshotResponse"
   readonly round: number
   readonly snapshotIndex: number
-  /** Bytes received in order so far; the leader goes on (or begins again) from here. */
+  /** The number of bytes received in order so far. The leader continues or restarts from this offset. */
   readonly receivedBytes: number
-  /** The whole snapshot is durable here, or was not needed: the log matches up to `snapshotIndex`. */
+  /** Whether the whole snapshot is durable or was not needed. Either way, the log matches up to `snapshotIndex`. */
   readonly installed: boolean
 }
 
-/** The leader hands over: campaign at once. */
+/** Tells the target of a leadership transfer to campaign immediately. */
 export interface TimeoutNow extends Envelope {
   readonly _tag: "TimeoutNow"
 }
@@ -102,7 +115,7 @@ export interface ReadIndex extends Envelope {
 export interface ReadIndexResponse extends Envelope {
   readonly _tag: "ReadIndexResponse"
   readonly id: number
-  /** Null: no leader that could answer. */
+  /** Null if the receiver is not the leader or cannot serve the read. */
   readonly index: number | null
 }
 

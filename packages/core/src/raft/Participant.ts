@@ -1,9 +1,9 @@
 /**
- * The state of one participant, shared by the modules of this folder and by nobody else.
+ * The state of one Raft participant, shared only among the modules of this folder.
  *
- * `Raft` owns it; `Election`, `Following`, `Replication`, `Proposing`, `ReadIndexing` and `SnapshotTransfer` are functions over it.
- * What can be kept consistent in one place is a method here: the log moves together with the configuration that it implies and
- * with what is known of its durability.
+ * `Raft` owns the state. `Election`, `Following`, `Replication`, `Proposing`, `ReadIndexing` and `SnapshotTransfer` are
+ * functions that operate on it. Updates that must stay consistent are methods here: the log changes together with its
+ * configuration and its durability state.
  */
 import { assert } from "../base/Assert.ts"
 import type { Prng } from "../base/Prng.ts"
@@ -20,28 +20,28 @@ import { ForwardedReads } from "./Reads.ts"
 import type { ProposalFate, ReadOutcome } from "./Ready.ts"
 import type { Assembly } from "./SnapshotAssembly.ts"
 
-/** First ids of forwarded reads are drawn from so many. */
+/** The range from which the first id for forwarded reads is drawn. */
 const QUESTION_IDS = 2 ** 48
 
 export type Role = "follower" | "preCandidate" | "candidate" | "leader"
 
-/** What is known of the leader that is followed in this term. */
+/** A follower's state for the leader of the current term. */
 export interface Following {
-  /** End of the prefix that frames of this leader, in this term, proved equal to its log; durable or not. */
+  /** The end of the prefix that this leader's requests in this term have proven to match, whether durable or not. */
   verifiedIndex: number
-  /** The newest round heard. */
+  /** The latest round received. */
   round: number
   answeredRound: number
   answeredMatch: number
-  /** Answers that wait until term and vote are durable; a newer one takes the place of an older one. */
+  /** Responses that are waiting for the term and vote to be durable. A newer response replaces an older one. */
   owesAppend: boolean
   owedMismatch: AppendResponse["mismatch"]
   owedChunk: Pick<SnapshotResponse, "snapshotIndex" | "receivedBytes"> | undefined
-  /** "Installed" is owed for this index, as soon as the log is durable up to it; 0: none. */
+  /** The snapshot index to report as installed once the log is durable up to it, or 0 for none. */
   owedSnapshotIndex: number
-  /** The snapshot that is coming in. */
+  /** The snapshot being received. */
   assembly: Assembly | undefined
-  /** Size of the last snapshot of this leader that was beyond `snapshotBytesMax`; 0: there was none. */
+  /** The size of this leader's last snapshot that exceeded `snapshotBytesMax`, or 0 if there was none. */
   refusedSnapshotBytes: number
 }
 
@@ -64,7 +64,7 @@ export class Participant {
   readonly random: Prng
   readonly snapshots: SnapshotSource
   readonly startedAtMs: number
-  /** The time of the last input. Never falls. */
+  /** The time of the last input. Never decreases. */
   nowMs: number
 
   readonly log: RaftLog
@@ -75,24 +75,24 @@ export class Participant {
 
   role: Role = "follower"
   leader: Member | undefined
-  /** When `leader` was last heard. */
+  /** When this node last heard from `leader`. */
   heardAtMs = Number.NEGATIVE_INFINITY
-  /** When any leader was last heard, in whatever term. */
+  /** When this node last heard from any leader, in any term. */
   loyalAtMs = Number.NEGATIVE_INFINITY
   electionDueMs: number
-  /** The connection to this term's leader broke: until then a pre-vote that comes to nothing is repeated soon. */
+  /** After the connection to the leader breaks, a failed pre-vote is retried quickly until this time. */
   hurriesUntilMs = Number.NEGATIVE_INFINITY
-  /** The leader whose silence made this participant campaign. */
+  /** The unresponsive leader that made this participant campaign. */
   missed: Member | undefined
-  /** Who granted the (pre-)vote under way. */
+  /** The members that have granted the current pre-vote or vote. */
   votes: Array<Member> = []
   following: Following = nobodyFollowed()
   /** Invariant: defined exactly while `role` is "leader". */
   leadership: Leadership | undefined
 
-  /** Everything up to here was handed to the state machine. Invariant: appliedIndex <= handedIndex <= commitIndex. */
+  /** The last index passed to the state machine. Invariant: appliedIndex <= handedIndex <= commitIndex. */
   handedIndex = 0
-  /** Handed to the state machine before any entry, once it is durable. */
+  /** A snapshot to pass to the state machine, before any entry, once it is durable. */
   snapshotToApply: Snapshot | undefined
 
   messages: Array<Message> = []
@@ -133,15 +133,16 @@ export class Participant {
     return this.membership.isVoter(this.self)
   }
   /**
-   * Voters, and one whose removal is in its log and not known to be committed: it may be the only one that has the entry, so
-   * that nobody else can win (dissertation 4.2.2, figure 4.6). It counts votes by the new configuration, its own not among them.
+   * Whether this node may campaign. Voters may. So may a former voter whose removal is not known to be committed,
+   * because it may be the only node with that entry, in which case no other node can win (dissertation 4.2.2, figure
+   * 4.6). It counts votes by the new configuration, which excludes its own vote.
    */
   get mayCampaign(): boolean {
     if (this.log.isIncomplete) return false
     if (this.isVoter) return true
     return this.membership.fromIndex > this.log.commitIndex && this.membership.wasVoter(this.self)
   }
-  /** Nobody else takes part, voting or listening. */
+  /** Whether this node is the only member, with no other voters or learners. */
   get isAlone(): boolean {
     const { voters, learners } = this.membership.configuration
     return voters.length === 1 && learners.length === 0 && sameMember(voters[0]!, this.self)
@@ -150,13 +151,16 @@ export class Participant {
     for (const voter of this.membership.configuration.voters) if (!sameMember(voter, this.self)) return true
     return false
   }
-  /** Leader, and an entry of its own term is committed: only then is it known what is committed (dissertation 3.6.2, 6.4). */
+  /**
+   * Whether this node is the leader and has committed an entry of its own term. Only then does it know the commit index
+   * (dissertation 3.6.2, 6.4).
+   */
   get leaderReady(): boolean {
     return this.leadership !== undefined && this.log.commitIndex >= this.leadership.firstIndex
   }
 
   send(message: Message): void {
-    assert(!sameMember(message.to, this.self), "a participant must not write to itself")
+    assert(!sameMember(message.to, this.self), "a participant must not send a message to itself")
     this.messages.push(message)
   }
 
@@ -168,19 +172,20 @@ export class Participant {
     this.electionDueMs = this.nowMs + this.options.electionTimeoutMs * (1 + this.random.fraction())
   }
 
-  /** A new term or another leader: what was verified or owed before says nothing of it. */
+  /** Resets the follower state for a new term or leader, to which the old state does not apply. */
   forgetFollowed(): void {
     this.following = nobodyFollowed()
   }
 
-  /** A configuration takes effect with its entry, committed or not (dissertation 4.1). */
+  /** Appends an entry. A configuration takes effect with its entry, committed or not (dissertation 4.1). */
   append(entry: Entry): void {
     this.log.append(entry)
     if (entry.kind !== EntryKind.Configuration) return
     const configuration = decodeConfiguration(entry.payload)
     assert(configuration !== undefined, "a configuration entry must hold a configuration")
     const before = this.membership.configuration
-    // What a node was given to begin with is no part of the log: another one may have begun with what it saw a moment later.
+    // Entry 1 is exempt. This node's bootstrap configuration is not part of the log, and the leader may have
+    // bootstrapped with a slightly later view.
     assert(
       entry.index === 1 || before.voters.length === 0 || voterDifference(before, configuration) <= 1,
       "successive configurations must differ by one voter at most (dissertation 4.1)"
@@ -188,9 +193,9 @@ export class Participant {
     this.membership.appended(entry.index, configuration)
   }
 
-  /** Cuts the log; the configuration that was cut with it is taken back. */
+  /** Truncates the log, and rolls back any configuration in the removed entries. */
   truncateFrom(index: number): void {
-    assert(index > this.handedIndex, "what was handed to the state machine must not be cut")
+    assert(index > this.handedIndex, "an entry that was passed to the state machine must not be truncated")
     assert(index > this.following.verifiedIndex, "a leader must not contradict what it sent in this term")
     this.log.truncateFrom(index)
     this.persistence.truncatedFrom(index)

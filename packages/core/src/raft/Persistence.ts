@@ -1,11 +1,12 @@
 /**
- * What of this participant's state is durable, while any number of writes is under way.
+ * Tracks which part of a participant's state is durable, with any number of writes in flight.
  *
- * Writes become durable in order. Each one under way remembers up to where it makes the log durable *as the log stands now*: a
- * truncation lowers that for all of them, so that the durability of a cut entry never counts for the one that took its index
- * (entry (7, term 1) under way, replaced by (7, term 2): the first `advance` says nothing of the second).
+ * Writes become durable in order. Each in-flight write records the index up to which it makes the *current* log
+ * durable. A truncation lowers that index for all of them, so the write of a truncated entry never counts for its
+ * replacement. For example, if entry 7 of term 1 is in flight and is replaced by entry 7 of term 2, the first `advance`
+ * does not make the new entry durable.
  *
- * It also holds back messages that promise a vote. It writes nothing: `take` hands out the next write.
+ * This class also holds back messages that depend on a vote. It does no I/O: `take` returns the next write.
  */
 import { assert } from "../base/Assert.ts"
 import type { Entry, HardState, Snapshot } from "./Entry.ts"
@@ -15,14 +16,14 @@ import type { Write } from "./Ready.ts"
 
 interface UnderWay {
   readonly sequence: number
-  /** Durable with this write, lowered by truncations since. */
+  /** The last index that this write makes durable, lowered by any later truncation. */
   lastIndex: number
 }
 
 export class Persistence {
   #hardState: HardState
   #hardStateDirty = false
-  /** The write that carries the hard state. */
+  /** The sequence number of the write that contains the hard state. */
   #hardStateSequence = 0
   #snapshot: Snapshot | undefined
   #unwrittenFirst: number
@@ -41,11 +42,11 @@ export class Persistence {
   get hardState(): HardState {
     return this.#hardState
   }
-  /** The log as it stands is durable up to here. Falls only when entries are cut. */
+  /** The index up to which the current log is durable. It decreases only when entries are truncated. */
   get persistedIndex(): number {
     return this.#persistedIndex
   }
-  /** Term and vote would survive a crash. */
+  /** Whether the term and vote would survive a crash. */
   get hardStateDurable(): boolean {
     return !this.#hardStateDirty && this.#durableSequence >= this.#hardStateSequence
   }
@@ -53,29 +54,29 @@ export class Persistence {
     return this.#held.length
   }
 
-  /** At the start: the whole log came from the disk. */
+  /** Marks the whole log as durable after it was loaded from disk at startup. */
   recovered(lastIndex: number): void {
-    assert(this.#takenSequence === 0, "a log is recovered before anything is written")
+    assert(this.#takenSequence === 0, "a log must be recovered before anything is written")
     this.#persistedIndex = lastIndex
     this.#unwrittenFirst = lastIndex + 1
   }
 
   setHardState(hardState: HardState): void {
     const old = this.#hardState
-    assert(hardState.term >= old.term, "the term must never fall")
+    assert(hardState.term >= old.term, "the term must not decrease")
     assert(hardState.term > old.term || old.vote === null, "a vote must not change within a term (Raft section 5.2)")
-    // What was held promises an older term: it is void, and letting it out would only confuse.
+    // Drop the held messages. They belong to an older term and are obsolete.
     if (hardState.term > old.term) this.#held = []
     this.#hardState = hardState
     this.#hardStateDirty = true
   }
 
-  /** Sent when term and vote are durable: a vote that a crash could take back must not be seen by anybody. */
+  /** Holds a message until the term and vote are durable. No other node may see a vote that a crash could undo. */
   hold(message: Message): void {
     this.#held.push(message)
   }
 
-  /** Messages that may go out now. */
+  /** Returns the held messages that may now be sent. */
   release(): ReadonlyArray<Message> {
     if (this.#held.length === 0 || !this.hardStateDurable) return []
     const released = this.#held
@@ -83,15 +84,15 @@ export class Persistence {
     return released
   }
 
-  /** Entries from `index` on were cut from the log; what takes their place has to be written. */
+  /** Records that the entries from `index` on were truncated, so that their replacements must be written. */
   truncatedFrom(index: number): void {
     this.#lowerTo(index - 1)
     if (index < this.#unwrittenFirst) this.#unwrittenFirst = index
   }
 
   /**
-   * A snapshot replaces the log, of which `agreedIndex` was known to be committed. Until the snapshot is durable a crash brings
-   * the old log back; of that only the committed part is a prefix of what the log is now.
+   * Records that a snapshot replaces the log, which was committed up to `agreedIndex`. Until the snapshot is durable, a
+   * crash restores the old log, and only its committed part is a prefix of the new log.
    */
   replacedBy(snapshot: Snapshot, agreedIndex: number): void {
     this.#lowerTo(agreedIndex)
@@ -99,7 +100,7 @@ export class Persistence {
     this.#unwrittenFirst = snapshot.index + 1
   }
 
-  /** The next write, if there is anything to write. */
+  /** Returns the next write, or undefined if there is nothing to write. */
   take(log: RaftLog): Write | undefined {
     const first = this.#unwrittenFirst
     const last = log.lastIndex
@@ -110,7 +111,7 @@ export class Persistence {
     const hardState = this.#hardStateDirty ? this.#hardState : undefined
     if (this.#hardStateDirty) this.#hardStateSequence = sequence
     const write: Write = { sequence, hardState, snapshot: this.#snapshot, entries }
-    // An empty write of a hard state makes no entry durable.
+    // A write with only a hard state makes no entry durable.
     const lastIndex = entries.length > 0 || this.#snapshot !== undefined ? last : 0
     this.#underWay.push({ sequence, lastIndex })
     this.#hardStateDirty = false
@@ -119,9 +120,9 @@ export class Persistence {
     return write
   }
 
-  /** The write `sequence` and all before it are durable. */
+  /** Records that write `sequence` and all earlier writes are durable. */
   advance(sequence: number): void {
-    assert(sequence <= this.#takenSequence, "a write must be handed out before it is durable")
+    assert(sequence <= this.#takenSequence, "a write must be issued before it is durable")
     if (sequence <= this.#durableSequence) return
     this.#durableSequence = sequence
     let done = 0

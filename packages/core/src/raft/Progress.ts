@@ -1,16 +1,17 @@
 /**
- * What the leader knows of one peer, and how fast it may send to it.
+ * The leader's view of one peer's log, and the flow control for that peer. A peer is in one of three states:
  *
- * - `probe`: the place where the logs agree is unknown; one Append in flight until it is found.
- * - `replicate`: agreed up to `match`; Appends go out optimistically from `next` on, bounded by bytes in flight.
- * - `snapshot`: what the peer needs is no longer in the cache; only chunks and heartbeats go out.
+ * - `probe`: the match point is unknown. One Append is in flight at a time until it is found.
+ * - `replicate`: the logs match up to `match`. Appends are pipelined from `next`, bounded by the bytes in flight.
+ * - `snapshot`: the entries that the peer needs are no longer cached. Only chunks and heartbeats are sent.
  *
- * Owned by the leadership, gone with it. Knows nothing of logs or messages.
+ * `Leadership` owns these objects and discards them when the leader steps down. They know nothing about logs or
+ * messages.
  */
 import { assert } from "../base/Assert.ts"
 import type { Configuration, EntryId, Member } from "./Entry.ts"
 
-/** A snapshot on its way to one peer. */
+/** A snapshot transfer to one peer. */
 export interface SnapshotSend {
   readonly index: number
   readonly term: number
@@ -19,33 +20,41 @@ export interface SnapshotSend {
   /** Invariant: 0 <= acknowledgedBytes <= nextOffset <= totalBytes. */
   acknowledgedBytes: number
   nextOffset: number
-  /** The last chunk (also the only one of an empty snapshot) is out. */
+  /** Whether the last chunk has been sent. An empty snapshot has one chunk. */
   complete: boolean
-  /** Where the transfer last went back to, so that one lost chunk is answered once and not once for each chunk behind it. */
+  /**
+   * The offset that the transfer last rewound to, so that a lost chunk causes one rewind and not one per later chunk.
+   */
   wentBackTo: number
-  /** When a peer that said it had less than before was last believed. */
+  /** When the transfer last rewound because the peer reported fewer bytes than before. */
   begunAnewAtMs: number
-  /** When the peer last acknowledged something new, or the transfer was last tried again. */
+  /** When the peer last acknowledged new bytes, or the transfer was last retried. */
   progressAtMs: number
 }
 
 export class Progress {
   readonly member: Member
   state: "probe" | "replicate" | "snapshot" = "probe"
-  /** Durable on the peer and checked against this leader in this term. Invariant: 0 <= match < next. */
+  /**
+   * The last index that is durable on the peer and verified against this leader in this term. Invariant: 0 <= match <
+   * next.
+   */
   match = 0
   next: number
-  /** The highest `match` of this term. `match` is below it only while the peer regains entries that its directory has lost. */
+  /**
+   * The highest `match` of this term. `match` is lower only while the peer is regaining entries that its directory
+   * lost.
+   */
   acknowledged: EntryId | undefined = undefined
-  /** An Append is out whose answer says where the logs agree. */
+  /** Whether a probe is in flight. */
   probing = false
-  /** The newest round of this leader that the peer answered. */
+  /** The latest round that the peer has acknowledged. */
   acknowledgedRound = 0
-  /** Answered since the last check of the quorum. */
+  /** Whether the peer has responded since the last quorum check. */
   active = true
-  /** Did not answer between two checks: only heartbeats go out until it does. */
+  /** Whether the peer missed a whole quorum check period. It then gets only heartbeats until it responds. */
   silent = false
-  /** The newest commit index that the peer could use and was told. */
+  /** The highest usable commit index that was sent to the peer. */
   commitSent = 0
   transfer: SnapshotSend | undefined = undefined
   #inflightLast: Array<number> = []
@@ -64,28 +73,34 @@ export class Progress {
   }
 
   sent(lastIndex: number, bytes: number): void {
-    assert(lastIndex >= this.next, "an Append with entries must move the next index on")
+    assert(lastIndex >= this.next, "an Append with entries must advance the next index")
     this.#inflightLast.push(lastIndex)
     this.#inflightBytes.push(bytes)
     this.#inflightTotal += bytes
     this.next = lastIndex + 1
   }
 
-  /** The peer answered. */
+  /** Records a response from the peer. */
   heard(round: number): void {
     this.active = true
     this.silent = false
     if (round > this.acknowledgedRound) this.acknowledgedRound = round
   }
 
-  /** Nothing was heard for an election timeout: what is in flight is taken for lost, and nothing new is sent blindly. */
+  /**
+   * Marks the peer as unresponsive after an election timeout. In-flight messages are assumed lost, and no new entries
+   * are sent.
+   */
   becomeSilent(): void {
     this.silent = true
     if (this.state === "snapshot") this.becomeSnapshot()
     else this.becomeProbe(this.match + 1)
   }
 
-  /** The peer holds everything up to `match`, durably. A late, lower answer is no news. */
+  /**
+   * Records that the peer durably has every entry up to `match`. Returns false for a late response that does not
+   * advance it.
+   */
   matched(match: number): boolean {
     let freed = 0
     while (freed < this.#inflightLast.length && this.#inflightLast[freed]! <= match) {

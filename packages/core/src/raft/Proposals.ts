@@ -1,13 +1,14 @@
 /**
- * Proposals that this process accepted and whose end is not known yet, also after it stopped leading.
+ * Tracks the proposals that this process has accepted until their outcome is known, even after it stops leading.
  *
- * A proposal is an entry (index, term) with the proposer's ticket. Cutting the entry here settles nothing: another node may
- * still hold it, win an election and commit it. What settles it is a *committed* entry:
- * - the same index in the same term: it is committed (`apply` carries the ticket);
- * - any entry of a later term: terms never fall along a log and committed entries stay, so it can never be applied: `Lost`;
- * - a snapshot that covers its index: nobody here can tell: `Superseded`.
+ * A proposal is an entry (index, term) plus the proposer's ticket. Truncating the entry locally decides nothing,
+ * because another node may still have it, win an election and commit it. Only *committed* entries decide the outcome:
+ * - If the entry with the same index and term commits, the proposal succeeded (`apply` carries the ticket).
+ * - If an entry of a later term commits first, the proposal is `Lost`, because terms never decrease along a log.
+ * - If a snapshot covers its index, the outcome is unknown here: `Superseded`.
  *
- * Leaderships of one process have rising terms, and indexes rise within a term: one queue in the order (term, index).
+ * Terms increase over the life of a process, and indexes increase within a term, so a single queue ordered by (term,
+ * index) is enough.
  */
 import { assert } from "../base/Assert.ts"
 import type { ProposalFate } from "./Ready.ts"
@@ -22,7 +23,7 @@ export class Proposals {
   #queue: Array<Proposal> = []
   #head = 0
 
-  /** Bounded by `pendingProposalsMax`: the caller refuses beyond it. */
+  /** The number of pending proposals. The caller rejects new proposals at `pendingProposalsMax`. */
   get count(): number {
     return this.#queue.length - this.#head
   }
@@ -38,24 +39,26 @@ export class Proposals {
     this.#queue.push({ index, term, ticket })
   }
 
-  /** The entry (index, term) is committed and handed to the state machine: its ticket, if it was proposed here. */
+  /**
+   * Records that the entry (index, term) is committed and is being applied. Returns its ticket if it was proposed here.
+   */
   committed(index: number, term: number, fates: Array<ProposalFate>): number | undefined {
     if (this.count === 0) return undefined
     this.#lose(term, fates)
     const first = this.#queue[this.#head]
     if (first === undefined || first.term > term) return undefined
-    assert(first.index >= index, "an entry of a term must not be passed over by a later one of the same term")
+    assert(first.index >= index, "an entry must not be skipped by a later entry of the same term")
     if (first.index > index) return undefined
     this.#pass()
     return first.ticket
   }
 
-  /** A snapshot took the place of everything up to (index, term). */
+  /** Resolves the proposals affected by a snapshot that replaces everything up to (index, term). */
   superseded(index: number, term: number, fates: Array<ProposalFate>): void {
     const kept: Array<Proposal> = []
     for (let i = this.#head; i < this.#queue.length; i++) {
       const proposal = this.#queue[i]!
-      // Entries up to `index` have terms up to `term`; those behind it have terms from `term` on.
+      // Entries up to `index` have terms <= `term`, and later entries have terms >= `term`.
       if (proposal.index <= index && proposal.term <= term) fates.push({ ticket: proposal.ticket, fate: "Superseded" })
       else if (proposal.index <= index || proposal.term < term) fates.push({ ticket: proposal.ticket, fate: "Lost" })
       else kept.push(proposal)

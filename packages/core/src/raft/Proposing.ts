@@ -1,5 +1,6 @@
 /**
- * What a leader is asked to do: append commands, change the membership, hand over. Refusals are values.
+ * The operations that a leader accepts: appending commands, changing the membership and transferring leadership.
+ * Rejections are returned as values.
  */
 import { encodeConfiguration } from "./ConfigurationCodec.ts"
 import { type Entry, EntryKind, type Member, sameMember } from "./Entry.ts"
@@ -11,8 +12,9 @@ import type { Progress } from "./Progress.ts"
 
 export type ProposeOutcome = "proposed" | "not-leader" | "busy" | "too-large" | "transferring"
 /**
- * `pending`: another change is not committed yet, or no entry of the leader's own term is. `behind`: the learner's log is not close
- * enough to the leader's to count it. `invalid`: makes no sense for the configuration in force.
+ * The outcome of a membership change. `pending`: an earlier change, or the first entry of the leader's term, is not
+ * committed yet. `behind`: the learner lags too much to be promoted. `invalid`: the change does not fit the current
+ * configuration.
  */
 export type ChangeOutcome = ProposeOutcome | "pending" | "invalid" | "behind"
 export type TransferOutcome = "started" | "not-leader" | "invalid"
@@ -43,7 +45,8 @@ export function propose(p: Participant, ticket: number, payload: Uint8Array): Pr
 export function changeMembership(p: Participant, ticket: number, change: MembershipChange): ChangeOutcome {
   const leadership = p.leadership
   if (leadership === undefined) return "not-leader"
-  // One at a time, and none before an entry of the own term is committed: else two disjoint majorities could decide.
+  // Allow one change at a time, and none before an entry of this term is committed. Otherwise two disjoint majorities
+  // could form.
   if (!p.leaderReady || p.membership.fromIndex > p.log.commitIndex) return "pending"
   const configuration = changedConfiguration(p.membership.configuration, change)
   if (configuration === undefined) return "invalid"
@@ -58,15 +61,15 @@ export function changeMembership(p: Participant, ticket: number, change: Members
   return "proposed"
 }
 
-/** A leader that was alone had no timers: they begin now. */
+/** Starts the leader's timers, which do not run while it is the only member. */
 function restartTimers(p: Participant, leadership: Leadership): void {
   leadership.heartbeatDueMs = p.nowMs
   if (leadership.checkQuorumDueMs <= p.nowMs) leadership.checkQuorumDueMs = p.nowMs + p.options.electionTimeoutMs
 }
 
 /**
- * Counted too early, a learner would hold up every commit until it has caught up. It is close enough when it is alive and what it
- * lacks fits into one Append: one more round and it has all.
+ * Returns whether a learner is close enough to be promoted: it is responding, and its missing entries fit in one
+ * Append. A learner that is promoted too early could block commits until it catches up.
  */
 function isCaughtUp(p: Participant, learner: Progress | undefined): boolean {
   if (learner === undefined || learner.state !== "replicate" || learner.acknowledgedRound === 0) return false
@@ -80,7 +83,10 @@ function isCaughtUp(p: Participant, learner: Progress | undefined): boolean {
   return true
 }
 
-/** Dissertation 3.10. Proposals are refused until the target leads or an election timeout has passed. */
+/**
+ * Starts a leadership transfer (dissertation 3.10). Proposals are rejected until the target leads or an election
+ * timeout has passed.
+ */
 export function transferLeadership(p: Participant, target: Member): TransferOutcome {
   const leadership = p.leadership
   if (leadership === undefined) return "not-leader"

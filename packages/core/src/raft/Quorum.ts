@@ -1,22 +1,21 @@
 /**
- * Counting majorities. Pure arithmetic over numbers; who is counted is the caller's matter.
- *
- * Learners, removed members and strangers are never passed in here (rule "counted replicas").
+ * Majority arithmetic. The caller decides which members count, and never passes in learners, removed members or unknown
+ * nodes.
  */
 import { assert } from "../base/Assert.ts"
 
 export const majority = (voters: number): number => Math.floor(voters / 2) + 1
 
 /**
- * The largest value that a majority of `values` has reached: a commit index from match indexes, a confirmed round from
- * acknowledged rounds. Sorts `values` in place, so that a caller's scratch array costs nothing.
+ * Returns the largest value that a majority of `values` has reached: the commit index from match indexes, or the
+ * confirmed round from acknowledged rounds. Sorts `values` in place, so that the caller can reuse a scratch array.
  *
- * **Gotchas** nobody at all reaches nothing: the answer for an empty array is 0.
+ * **Gotchas** Returns 0 for an empty array.
  */
 export function reachedByMajority(values: Array<number>): number {
   const count = values.length
   if (count === 0) return 0
-  // Descending insertion sort: a handful of values, and no comparator to call.
+  // A descending insertion sort, because there are few values and it needs no comparator calls.
   for (let i = 1; i < count; i++) {
     const value = values[i]!
     let j = i - 1

@@ -1,41 +1,45 @@
 /**
- * Consensus on one log: a pure, synchronous machine for one participant (Raft, and Ongaro's dissertation for what goes beyond).
+ * The Raft consensus algorithm, as a pure, synchronous state machine for one participant. It follows the Raft paper,
+ * with extensions from Ongaro's dissertation.
  *
- * **Contract.** Inputs (`tick`, `step`, `propose`, …) change the machine and return at once. `ready` hands out what it wants done:
- * write, send, apply, answer (`Ready.ts` gives the order). `advance` says what is durable, `applied` what the state machine has
- * taken. Any number of writes may be under way: votes, answers to the leader and this node's own place in the quorum wait here
- * until `advance`; entries are applied when they are committed *and* durable here. Payloads are opaque.
+ * **Contract.** Inputs (`tick`, `step`, `propose`, …) update the state and return immediately. `ready` returns the
+ * resulting work: write, send, apply, respond (`Ready.ts` gives the order). The caller reports durable writes with
+ * `advance`, and applied entries with `applied`. Any number of writes may be in flight. Votes, responses to the leader
+ * and this node's own part of the quorum all wait for `advance`. Entries are applied once they are committed *and*
+ * locally durable. Payloads are opaque.
  *
- * It has no clock, no disk, no network, no chance of its own: time is an argument (milliseconds of one monotonic clock, never
- * falling), chance comes from a generator. Expected outcomes are values; an assertion that fails is a defect, and the node stops.
- * It makes no snapshots (`snapshotSaved` tells it of one), never retries a write, and does not know what a command means.
+ * There is no clock, disk, network or global randomness. Time is an argument (milliseconds on one monotonic clock), and
+ * random numbers come from an injected generator. Expected outcomes are returned as values; a failed assertion is a bug
+ * and stops the node. This module takes no snapshots (the caller reports them with `snapshotSaved`), never retries a
+ * write, and does not interpret commands.
  *
- * **Start.** `recovered.snapshot` comes back as the first `apply`; then entries, as the leader of the day commits them. A voter
- * alone is told to `campaign` and leads after one write; its first entry and everything recovered are committed by the next one.
- * While it is alone it has no timers and sends nothing.
+ * **Startup.** `recovered.snapshot` is returned as the first `apply`, followed by entries as the current leader commits
+ * them. For a lone voter, call `campaign`. It becomes leader after one write, and the next write commits its first
+ * entry and all recovered entries. While it is alone, it has no timers and sends nothing.
  *
- * **Where the rules are.** Figures and sections are Raft's (USENIX ATC 2014), "d." the dissertation's, "rule" the project's
- * replication rules.
+ * **Index.** Section and figure numbers refer to the Raft paper (USENIX ATC 2014), "d." to the dissertation, and "rule"
+ * to docs/internals/replication.md.
  *
- * | rule | module |
+ * | topic | module |
  * |---|---|
- * | terms, roles, votes, one leader a term (5.2), up-to-date logs (5.4.1) | `Election`, `RaftLog.isUpToDate` |
- * | pre-vote (d. 9.6), loyalty to a live leader (d. 4.2.3), rule 28 after a restart | `Election` |
+ * | terms, roles, votes, one leader per term (5.2), up-to-date logs (5.4.1) | `Election`, `RaftLog.isUpToDate` |
+ * | pre-vote (d. 9.6), no votes while a leader is live (d. 4.2.3), rule 28 after a restart | `Election` |
  * | check-quorum (d. 6.2) | `Leadership.heardFromMajority`, `Raft.tick` |
- * | log matching (5.3), rules 1-3: what is verified, when to cut, what commit a follower believes | `Following` |
+ * | log matching (5.3), rules 1-3: verified prefix, truncation, the follower's commit index | `Following` |
  * | probing (rule 8), pipelining, flow control (d. 10.2) | `Replication`, `Progress` |
- * | commit by counting, own term only (5.4.2, figure 8) | `Replication.commitByQuorum`, `Quorum` |
- * | configuration in force on append (d. 4.1), allowed changes, rule 18 | `Membership`, `Proposing`, `Participant.append` |
- * | learners (d. 4.2.1), a leader that removes itself (d. 4.2.2) | `Proposing.isCaughtUp`, `Replication.retire`, `Participant.mayCampaign` |
- * | leadership transfer (d. 3.10) | `Proposing.transferLeadership`, `Replication.orderCampaign`, `Election.onTimeoutNow` |
+ * | commit by counting, current term only (5.4.2, figure 8) | `Replication.commitByQuorum`, `Quorum` |
+ * | configurations apply on append (d. 4.1), valid changes, rule 18 | `Membership`, `Proposing`, `Participant.append` |
+ * | learners (d. 4.2.1) | `Proposing.isCaughtUp` |
+ * | a leader that removes itself (d. 4.2.2) | `Replication.retire`, `Participant.mayCampaign` |
+ * | transfer (d. 3.10) | `Proposing.transferLeadership`, `Replication.orderCampaign`, `Election.onTimeoutNow` |
  * | snapshots (7, d. 5) | `SnapshotTransfer` (leader), `Following` and `SnapshotAssembly` (follower) |
  * | ReadIndex (d. 6.4), lease (d. 6.4.1, rule 28) | `ReadIndexing`, `Reads` |
- * | asynchronous persistence (d. 10.2.1), cut entries under way | `Persistence` |
- * | a log that lost acknowledged entries | `Following.noticeForgotten`, `RaftLog.isIncomplete`, `Progress.acknowledged` |
- * | fates of proposals | `Proposals` |
+ * | asynchronous persistence (d. 10.2.1), truncating entries in flight | `Persistence` |
+ * | lost acknowledged entries | `Following.noticeForgotten`, `RaftLog.isIncomplete`, `Progress.acknowledged` |
+ * | outcomes of proposals | `Proposals` |
  * | automatic bootstrap (rule 18) | `Bootstrap` |
  *
- * The shell owns one instance and calls it from one place; nothing that it hands out may be changed.
+ * The caller owns one instance and drives it from one place. It must not mutate any returned value.
  */
 import { assert } from "../base/Assert.ts"
 import type { Prng } from "../base/Prng.ts"
@@ -58,18 +62,21 @@ import { snapshotWanted } from "./SnapshotTransfer.ts"
 export type { MembershipChange } from "./Membership.ts"
 export type { ChangeOutcome, ProposeOutcome, TransferOutcome } from "./Proposing.ts"
 
-/** Entries in one `ready`, one at least: applying a command takes time by its size, and others want their turn in between. */
+/**
+ * The maximum size of the entries in one `ready`, which always includes at least one. Applying takes time in proportion
+ * to size, and other tasks must get to run in between.
+ */
 const APPLY_BYTES_MAX = 8 * 1024
 
-/** What is held in memory, for the checks that it is bounded. */
+/** Memory usage, for checking that it stays bounded. */
 export interface RaftMemory {
   readonly cacheBytes: number
   readonly inflightBytes: number
   readonly pendingReads: number
   readonly pendingProposals: number
-  /** Received so far of a snapshot that is coming in. */
+  /** The bytes received so far of an incoming snapshot. */
   readonly snapshotBytes: number
-  /** Messages that wait until term and vote are durable. */
+  /** The number of messages waiting for the term and vote to be durable. */
   readonly held: number
 }
 
@@ -79,7 +86,7 @@ export class Raft {
   constructor(options: RaftOptions, recovered: Recovered, snapshots: SnapshotSource, random: Prng, nowMs: number) {
     assert(
       options.heartbeatMs > 0 && options.heartbeatMs < options.electionTimeoutMs,
-      "heartbeats must beat the timeout"
+      "the heartbeat interval must be positive and shorter than the election timeout"
     )
     assert(options.clockDriftMax >= 0 && options.clockDriftMax < 1, "the clock drift must be a fraction")
     this.#p = new Participant(options, recovered, snapshots, random, nowMs)
@@ -94,11 +101,11 @@ export class Raft {
   get term(): number {
     return this.#p.term
   }
-  /** Known to be committed. Never falls. */
+  /** The last index known to be committed. Never decreases. */
   get commitIndex(): number {
     return this.#p.log.commitIndex
   }
-  /** What `applied` confirmed. Invariant: appliedIndex <= min(commitIndex, persistedIndex). */
+  /** The last index reported through `applied`. Invariant: appliedIndex <= min(commitIndex, persistedIndex). */
   get appliedIndex(): number {
     return this.#p.log.appliedIndex
   }
@@ -108,30 +115,30 @@ export class Raft {
   get lastTerm(): number {
     return this.#p.log.lastTerm
   }
-  /** The log as it stands is durable up to here. */
+  /** The index up to which the current log is durable. */
   get persistedIndex(): number {
     return this.#p.persistence.persistedIndex
   }
-  /** Whom this node follows in this term, itself when it leads. */
+  /** The leader of the current term, which may be this node. */
   get leader(): Member | undefined {
     return this.#p.leader
   }
-  /** Of a leader: the one before it, if that one was silent and did not make room by itself. */
+  /** On a leader, the previous leader if it became unresponsive and did not step down voluntarily. */
   get missed(): Member | undefined {
     return this.#p.missed
   }
-  /** When this leader asked what a majority last answered. Infinity: it is the only voter. */
+  /** The send time of the last round that a majority acknowledged. Infinity if this leader is the only voter. */
   get confirmedAtMs(): number {
     const p = this.#p
     if (p.leadership === undefined) return Number.NEGATIVE_INFINITY
     if (!p.hasOtherVoters) return Number.POSITIVE_INFINITY
     return p.leadership.confirmedAtMs(p.membership.configuration, p.self)
   }
-  /** How far the others are; empty unless this one leads. */
+  /** The progress of the other members. Empty unless this node is the leader. */
   get followers(): ReadonlyArray<Pick<Progress, "member" | "match">> {
     return this.#p.leadership?.peers ?? []
   }
-  /** In force: the latest in the log, committed or not. */
+  /** The current configuration, which is the latest in the log, committed or not. */
   get configuration(): Configuration {
     return this.#p.membership.configuration
   }
@@ -139,25 +146,25 @@ export class Raft {
   get configurationIndex(): number {
     return this.#p.membership.fromIndex
   }
-  /** First index that the newest snapshot does not cover. */
+  /** The first index that the latest snapshot does not cover. */
   get firstIndex(): number {
     return this.#p.log.snapshot.index + 1
   }
-  /** Bytes of entries behind the newest snapshot, to the accuracy that a decision to make the next one needs. */
+  /** The approximate size of the entries since the latest snapshot, for deciding when to take the next. */
   get bytesSinceSnapshot(): number {
     return this.#p.log.bytesSinceSnapshot
   }
-  /** A peer waits for a snapshot that is newer than the newest: make one now, whatever its size. */
+  /** Whether a peer needs a newer snapshot than the latest. If so, take one now, however small the log is. */
   get snapshotWanted(): boolean {
     return snapshotWanted(this.#p)
   }
-  /** The leader of this term has offered a snapshot that is too large to be taken. */
+  /** Set if the current leader has sent a snapshot that is too large to accept. */
   get refusedSnapshot(): { readonly bytes: number; readonly bytesMax: number } | undefined {
     const { following, options } = this.#p
     const bytes = following.refusedSnapshotBytes
     return bytes === 0 ? undefined : { bytes, bytesMax: options.snapshotBytesMax }
   }
-  /** Leader, and an entry of its own term is committed. */
+  /** Whether this node is the leader and has committed an entry of its own term. */
   get leaderReady(): boolean {
     return this.#p.leaderReady
   }
@@ -179,28 +186,33 @@ export class Raft {
     }
   }
 
-  /** Undefined: compacted or beyond the end. */
+  /** Returns the term at `index`, or undefined if the index was compacted or is beyond the end. */
   termAt(index: number): number | undefined {
     return this.#p.log.termAt(index)
   }
 
-  /** While it is cached. */
+  /** Returns the entry at `index` if it is still cached. */
   entryAt(index: number): Entry | undefined {
     return this.#p.log.entryAt(index)
   }
 
-  /** The first index at which a current leader's message proves that the two logs differ. Changes nothing. */
+  /**
+   * Returns the first index at which a current leader's message proves that the two logs differ. Has no side effects.
+   */
   contradictedAt(message: Message): number | undefined {
     const isOfLeader = message._tag === "Append" || message._tag === "SnapshotChunk"
     return isOfLeader && sameMember(message.to, this.self) ? Following.contradictedAt(this.#p, message) : undefined
   }
 
-  /** The configuration in force at `index`, which a snapshot up to there must carry; undefined before the newest snapshot. */
+  /**
+   * Returns the configuration in effect at `index`, which a snapshot at that index must include. Undefined before the
+   * latest snapshot.
+   */
   configurationAt(index: number): Configuration | undefined {
     return this.#p.membership.at(index)
   }
 
-  /** When `tick` has something to do. Infinity while there is nothing to wait for. */
+  /** Returns when `tick` next has work to do, or Infinity if no timer is set. */
   nextDeadline(): number {
     const p = this.#p
     const leadership = p.leadership
@@ -211,7 +223,7 @@ export class Raft {
     return Math.min(leadership.heartbeatDueMs, leadership.checkQuorumDueMs, handoverDueMs)
   }
 
-  /** Time has passed. Serves timeouts only: messages and proposals are handled when they come. */
+  /** Handles expired timeouts. Messages and proposals do not wait for a tick. */
   tick(nowMs: number): void {
     if (nowMs < this.nextDeadline()) return
     const p = this.#p
@@ -225,7 +237,8 @@ export class Raft {
     const p = this.#p
     if (p.nowMs >= leadership.checkQuorumDueMs) {
       leadership.checkQuorumDueMs = p.nowMs + p.options.electionTimeoutMs
-      // Check-quorum (dissertation 6.2): a leader that nobody answers makes room, and fails what waits for it.
+      // Check-quorum (dissertation 6.2): a leader without responses from a majority steps down and fails its pending
+      // reads.
       if (!leadership.heardFromMajority(p.membership.configuration, p.self)) {
         Election.becomeFollower(p, p.term, undefined)
         return
@@ -237,11 +250,12 @@ export class Raft {
     leadership.heartbeatDueMs = p.nowMs + p.options.heartbeatMs
   }
 
-  /** A message from a peer. Late, doubled, misdirected and foreign ones change nothing. */
+  /** Handles a message from a peer. Stale, duplicate, misdirected and foreign messages have no effect. */
   step(nowMs: number, message: Message): void {
     const p = this.#p
     this.#at(nowMs)
-    // Rule 18: meant for the directory that was here before, or sent by a participant that takes itself for this one.
+    // Rule 18: ignore a message meant for this node's previous directory, or from a participant that claims this node's
+    // identity.
     if (!sameMember(message.to, p.self) || sameMember(message.from, p.self)) return
     switch (message._tag) {
       case "PreVote":
@@ -255,7 +269,7 @@ export class Raft {
       case "TimeoutNow":
         return Election.onTimeoutNow(p, message)
       case "Append":
-        // A leader is followed even before this node's configuration knows it (dissertation 4.1).
+        // Follow a leader even if it is not in this node's configuration yet (dissertation 4.1).
         if (message.term > p.term) Election.becomeFollower(p, message.term, message.from)
         Following.noticeForgotten(p, message)
         return Following.onAppend(p, message)
@@ -273,7 +287,10 @@ export class Raft {
     }
   }
 
-  /** A member is in a newer term: this participant follows it there. A stranger's term is ignored (rule 18). */
+  /**
+   * Returns whether the message has a newer term, and adopts that term if the sender is a member. A non-member's term
+   * is ignored (rule 18).
+   */
   #isNews(message: Message): boolean {
     const p = this.#p
     if (message.term <= p.term) return false
@@ -281,7 +298,7 @@ export class Raft {
     return true
   }
 
-  /** Appends a command. `ticket` comes back with `apply` or in `fates`. */
+  /** Appends a command. `ticket` is returned later, in `apply` or in `fates`. */
   propose(nowMs: number, ticket: number, payload: Uint8Array): Proposing.ProposeOutcome {
     this.#at(nowMs)
     return Proposing.propose(this.#p, ticket, payload)
@@ -293,37 +310,49 @@ export class Raft {
     return Proposing.changeMembership(this.#p, ticket, change)
   }
 
-  /** Asks for an index that a linearizable read waits for; the outcome comes in `reads`. A follower asks its leader. */
+  /**
+   * Requests the index that a linearizable read must wait for. The result arrives in `reads`. A follower forwards the
+   * request to its leader.
+   */
   readIndex(nowMs: number, ticket: number): void {
     this.#at(nowMs)
     ReadIndexing.readIndex(this.#p, ticket)
   }
 
-  /** Asked *after* the image was read, with the time of then (rule 28). False while leases are off. */
+  /**
+   * Returns whether the lease is valid. Call this with the current time *after* reading the image (rule 28). Always
+   * false if leases are off.
+   */
   leaseHolds(nowMs: number): boolean {
     return ReadIndexing.leaseHolds(this.#p, nowMs)
   }
 
-  /** Hands over to another voter; abandoned after an election timeout. Proposals are refused meanwhile. */
+  /**
+   * Transfers leadership to another voter. Proposals are rejected meanwhile, and the transfer is aborted after an
+   * election timeout.
+   */
   transferLeadership(nowMs: number, target: Member): Proposing.TransferOutcome {
     this.#at(nowMs)
     return Proposing.transferLeadership(this.#p, target)
   }
 
-  /** Begins an election at once (still with a pre-vote), if this node is a voter and nobody's lease forbids it. */
+  /** Starts an election immediately, with a pre-vote, if this node is a voter and no lease prevents it. */
   campaign(nowMs: number): void {
     this.#at(nowMs)
     Election.campaign(this.#p)
   }
 
-  /** The connection to a node broke. A hint: whoever loses its leader so looks for another one sooner. */
+  /** Reports a broken connection. If it was the connection to the leader, this node campaigns sooner. */
   disconnected(nowMs: number, node: number): void {
     this.#at(nowMs)
     const { leader } = this.#p
     if (leader?.node === node) Election.leaderDisconnected(this.#p, leader)
   }
 
-  /** Everything produced since the last call; undefined when there is nothing. Without `applies` what is committed stays for a later one. */
+  /**
+   * Returns all output since the last call, or undefined if there is none. If `applies` is false, committed entries are
+   * left for a later call.
+   */
   ready(applies = true): Ready | undefined {
     const p = this.#p
     if (p.leadership !== undefined) Replication.flush(p, p.leadership)
@@ -338,7 +367,7 @@ export class Raft {
     return { write, messages, apply, fates, reads }
   }
 
-  /** Committed *and* durable here, in log order, a slice at a time. */
+  /** Returns the next batch of entries that are committed *and* locally durable, in log order. */
   #takeApply(): ReadonlyArray<Apply> {
     const p = this.#p
     const { persistedIndex } = p.persistence
@@ -346,7 +375,7 @@ export class Raft {
     const snapshot = p.snapshotToApply
     if (snapshot !== undefined) {
       if (persistedIndex < snapshot.index) return apply
-      assert(snapshot.index > p.handedIndex, "a snapshot must not take the state machine back")
+      assert(snapshot.index > p.handedIndex, "a snapshot must not roll back the state machine")
       apply.push({ _tag: "Snapshot", snapshot })
       p.handedIndex = snapshot.index
       p.snapshotToApply = undefined
@@ -364,14 +393,17 @@ export class Raft {
     return apply
   }
 
-  /** The proposer of this entry is answered before its commit: while this leadership lasts, later reads wait for it, too. */
+  /**
+   * Records that this entry's proposer got a response before the commit. For the rest of this leadership, reads also
+   * wait for the entry.
+   */
   announced(index: number): void {
     const { leadership } = this.#p
-    assert(leadership !== undefined && index <= this.persistedIndex, "a leader announces what is durable on it")
+    assert(leadership !== undefined && index <= this.persistedIndex, "only a leader may announce an entry, and only once it is locally durable")
     leadership.announcedIndex = index
   }
 
-  /** The write `sequence`, and all before it, are durable. */
+  /** Reports that write `sequence` and all earlier writes are durable. */
   advance(sequence: number): void {
     const p = this.#p
     p.persistence.advance(sequence)
@@ -380,16 +412,19 @@ export class Raft {
     else Following.answerLeader(p)
   }
 
-  /** The state machine has taken everything up to `index`. */
+  /** Reports that the state machine has applied everything up to `index`. */
   applied(index: number): void {
     const p = this.#p
-    assert(index <= p.handedIndex, "only what was handed out can be applied")
+    assert(index <= p.handedIndex, "only entries returned by ready() can be applied")
     if (index <= p.log.appliedIndex) return
     p.log.appliedTo(index)
     p.log.evict(p.isAlone ? 0 : p.options.cacheBytesMax)
   }
 
-  /** The newest snapshot is durable and can be read by the `SnapshotSource`. One that is older than the newest is no news. */
+  /**
+   * Reports that a snapshot is durable and readable through the `SnapshotSource`. Ignored if it is not newer than the
+   * latest snapshot.
+   */
   snapshotSaved(snapshot: {
     readonly index: number
     readonly term: number
@@ -402,7 +437,7 @@ export class Raft {
     const inForce = p.membership.at(index)
     assert(
       inForce !== undefined && sameConfiguration(inForce, configuration),
-      "a snapshot must carry the configuration in force at its index"
+      "a snapshot must include the configuration in effect at its index"
     )
     p.log.compacted({ index, term, configuration, totalBytes })
     p.membership.compacted(index)

@@ -1,25 +1,27 @@
-/** Settings of one Raft participant. Durations are milliseconds of its own monotonic clock. */
+/** The settings of one Raft participant. Durations are in milliseconds on its own monotonic clock. */
 import type { Configuration, Entry, HardState, Member, Snapshot } from "./Entry.ts"
 
 export interface RaftOptions {
   readonly self: Member
-  /** A follower that hears nothing campaigns after a time drawn from `electionTimeoutMs` to twice that. */
+  /**
+   * A follower that hears nothing from a leader campaigns after a random time between this value and twice this value.
+   */
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
-  /** Answer reads from a lease instead of asking a quorum each time (rule 28). Off: ReadIndex rounds. */
+  /** Whether to serve reads from a lease (rule 28). If off, each read is confirmed by a ReadIndex round. */
   readonly lease: boolean
-  /** The most that clocks of two nodes may run apart, as a fraction: the lease is shorter by it. */
+  /** The maximum clock drift between two nodes, as a fraction. The lease is shortened by this fraction. */
   readonly clockDriftMax: number
-  /** Bytes of entries in one Append message (one entry is always allowed). */
+  /** The maximum entry bytes per Append message. One entry is always allowed. */
   readonly appendBytesMax: number
-  /** Bytes sent to one peer and not yet answered. */
+  /** The maximum unacknowledged bytes per peer. */
   readonly inflightBytesMax: number
-  /** Bytes of entries proposed here and not yet committed; beyond it `propose` answers `busy`. */
+  /** The maximum bytes of uncommitted entries. Beyond this, `propose` returns `busy`. */
   readonly uncommittedBytesMax: number
-  /** Bytes of applied entries kept in memory for peers that are behind; one that is further behind gets a snapshot. */
+  /** The maximum bytes of applied entries to cache for lagging peers. A peer that lags further gets a snapshot. */
   readonly cacheBytesMax: number
   readonly snapshotChunkBytes: number
-  /** A snapshot larger than this is refused by the receiver. */
+  /** The receiver rejects a snapshot larger than this. */
   readonly snapshotBytesMax: number
   readonly pendingReadsMax: number
   readonly pendingProposalsMax: number
@@ -41,21 +43,27 @@ export const defaultRaftOptions = (self: Member): RaftOptions => ({
   pendingProposalsMax: 65_536
 })
 
-/** What the disk gave back. Everything in it is durable. */
+/** The state recovered from disk. All of it is durable. */
 export interface Recovered {
   readonly hardState: HardState
   readonly snapshot: Snapshot | undefined
-  /** Consecutive, the first one at most `snapshot.index + 1`. */
+  /** Consecutive entries, starting at or before `snapshot.index + 1`. */
   readonly entries: ReadonlyArray<Entry>
   /**
-   * The configuration that a cluster begins with, given at each start to those that began it (`Bootstrap`: one of its first voters, or
-   * several alike); empty for everybody else, who learn it from the log.
+   * The cluster's initial configuration. Pass it at every start on the nodes that bootstrapped the cluster
+   * (`Bootstrap`). It is empty on all other nodes, which learn it from the log.
    */
   readonly bootstrap: Configuration
 }
 
-/** Where the leader reads the newest snapshot for a peer that is behind. Saved by the shell, announced by `snapshotSaved`. */
+/**
+ * The source from which the leader reads the latest snapshot for a lagging peer. The caller saves snapshots and reports
+ * them with `snapshotSaved`.
+ */
 export interface SnapshotSource {
-  /** Bytes `[offset, offset + maxBytes)` of the payload of the snapshot at `index`; undefined when it is gone. */
+  /**
+   * Reads bytes `[offset, offset + maxBytes)` of the payload of the snapshot at `index`. Returns undefined if that
+   * snapshot was deleted.
+   */
   readonly read: (index: number, offset: number, maxBytes: number) => Uint8Array | undefined
 }

@@ -1,8 +1,10 @@
 /**
- * Linearizable reads (dissertation 6.4) and the leader lease (6.4.1, rule 28): when a read may be answered, and with which index.
+ * Linearizable reads (dissertation 6.4) and the leader lease (6.4.1, rule 28): decides when a read may be served, and
+ * at which index.
  *
- * ReadIndex is the default: a read waits until a majority answers a round that was sent after it came. With leases on, the leader
- * answers at once while its lease holds; whoever reads then asks `leaseHolds` again *after* reading the image.
+ * ReadIndex is the default: a read waits until a majority acknowledges a round that was sent after the read arrived.
+ * With leases on, the leader responds immediately while its lease is valid. The reader must then check `leaseHolds`
+ * again *after* reading the image.
  */
 
 import { sameMember } from "./Entry.ts"
@@ -12,11 +14,11 @@ import type { Participant } from "./Participant.ts"
 import { majority } from "./Quorum.ts"
 import type { LeaderRead } from "./Reads.ts"
 
-/** Covers every write that has been answered. */
+/** Returns an index that covers every acknowledged write. */
 const indexToRead = (p: Participant, leadership: Leadership): number =>
   Math.max(p.log.commitIndex, leadership.announcedIndex)
 
-/** A read of this node. */
+/** Handles a local read. */
 export function readIndex(p: Participant, ticket: number): void {
   const leadership = p.leadership
   if (leadership !== undefined && leaseHolds(p, p.nowMs)) {
@@ -30,7 +32,10 @@ export function readIndex(p: Participant, ticket: number): void {
   else p.forwarded.add(ticket, p.nowMs + p.options.electionTimeoutMs)
 }
 
-/** A read of a follower. It never uses the lease: the follower could not check it after reading. */
+/**
+ * Handles a read forwarded by a follower. It never uses the lease, because the follower could not check the lease after
+ * reading.
+ */
 export function onReadIndex(p: Participant, m: ReadIndex): void {
   const leadership = p.leadership
   if (m.term < p.term || leadership === undefined || leadership.reads.count >= p.options.pendingReadsMax) {
@@ -40,8 +45,9 @@ export function onReadIndex(p: Participant, m: ReadIndex): void {
 }
 
 /**
- * The question says what an answer to a round would: its sender was in this term after its reads had come. Where it and the leader are
- * a majority, no later term had a leader by then.
+ * Returns whether the request itself confirms leadership. Like a round's acknowledgement, it proves that the sender was
+ * in this term after its reads arrived. If the sender and the leader form a majority, no later term had a leader at
+ * that time.
  */
 function confirmsItself(p: Participant, m: ReadIndex): boolean {
   if (m.term !== p.term || !p.leaderReady || !p.isVoter || !p.membership.isVoter(m.from)) return false
@@ -53,7 +59,7 @@ export function onReadIndexResponse(p: Participant, m: ReadIndexResponse): void 
   for (const ticket of p.forwarded.answered(m.id)) p.reads.push({ ticket, index: m.index, lease: false })
 }
 
-/** The follower's question of this turn. */
+/** Sends the follower's pending reads to the leader, as one request per tick. */
 export function forwardReads(p: Participant): void {
   if (p.leader === undefined || p.role === "leader") return
   const id = p.forwarded.ask()
@@ -66,15 +72,15 @@ export function expireForwarded(p: Participant): void {
 }
 
 /**
- * Reads wait for a round of their own, but only one such round is under way at a time: under load those that come meanwhile share
- * the next one, and the send times of rounds are remembered long enough for the lease.
+ * Returns whether waiting reads need a new round. Only one read round is in flight at a time. Under load, reads that
+ * arrive meanwhile share the next round, and round send times are remembered long enough for the lease.
  */
 export function readsWantRound(p: Participant, leadership: Leadership): boolean {
   if (!leadership.reads.anyWaiting || !p.leaderReady) return false
   return leadership.readRound <= leadership.confirmedRound(p.membership.configuration, p.self)
 }
 
-/** A round begins: reads that came before it are confirmed by it, once an entry of this term is committed. */
+/** Attaches the waiting reads to the round that is starting, provided that an entry of this term is committed. */
 export function attachReads(p: Participant, leadership: Leadership): void {
   if (!leadership.reads.anyWaiting || !p.leaderReady) return
   leadership.reads.attach(leadership.round, indexToRead(p, leadership))
@@ -93,8 +99,9 @@ function answer(p: Participant, read: LeaderRead, index: number): void {
 }
 
 /**
- * No other leader can have committed anything up to `nowMs`. Rule 28: counted from when the newest round that a majority answered
- * was *sent*, on the monotonic clock, shorter by the drift of clocks, and not once a handover was ordered in this term.
+ * Returns whether the lease guarantees that no other leader has committed anything up to `nowMs` (rule 28). The lease
+ * runs on the monotonic clock from when the latest confirmed round was *sent*, and is shortened by the clock drift. It
+ * ends for the term once TimeoutNow is sent.
  */
 export function leaseHolds(p: Participant, nowMs: number): boolean {
   const leadership = p.leadership

@@ -1,14 +1,18 @@
 /**
- * Linearizable reads that wait (dissertation 6.4): at the leader for a confirmed round, at a follower for the leader's answer.
+ * The queues of pending linearizable reads (dissertation 6.4). On the leader, reads wait for a confirmed round. On a
+ * follower, they wait for the leader's response.
  *
- * A read is given the commit index once the leader has committed an entry of its own term, and is answered once a majority has
- * answered a round sent *after* the read came. Which rounds are sent and confirmed is `ReadIndexing`'s matter; these are queues,
- * bounded together by `pendingReadsMax`.
+ * A read is assigned the commit index once the leader has committed an entry of its own term. It completes once a
+ * majority has acknowledged a round sent *after* the read arrived. `ReadIndexing` sends and confirms the rounds.
+ * `pendingReadsMax` bounds both queues together.
  */
 import { assert } from "../base/Assert.ts"
 import type { Member } from "./Entry.ts"
 
-/** `from` is undefined for a read of this node (then `id` is its ticket), else the follower that forwarded it. */
+/**
+ * A read pending on the leader. `from` is the follower that forwarded it, or undefined for a local read, whose `id` is
+ * its ticket.
+ */
 export interface LeaderRead {
   readonly from: Member | undefined
   readonly id: number
@@ -21,9 +25,9 @@ interface Confirming {
 }
 
 export class LeaderReads {
-  /** No round was sent since these came. */
+  /** Reads that arrived after the last round was sent. */
   #waiting: Array<LeaderRead> = []
-  /** In the order of rounds. */
+  /** Reads waiting for their round to be confirmed, in round order. */
   #confirming: Array<Confirming> = []
 
   get count(): number {
@@ -37,13 +41,13 @@ export class LeaderReads {
     this.#waiting.push(read)
   }
 
-  /** `round` is about to be sent: it confirms what has come so far, at `commitIndex`. */
+  /** Assigns all waiting reads to `round`, which is about to be sent, with `commitIndex` as their read index. */
   attach(round: number, commitIndex: number): void {
     for (const read of this.#waiting) this.#confirming.push({ read, index: commitIndex, round })
     this.#waiting = []
   }
 
-  /** Reads that a majority's answer to `round` settles, with their index, in order. */
+  /** Completes, in order, the reads of all rounds up to the confirmed `round`. */
   confirmed(round: number, answer: (read: LeaderRead, index: number) => void): void {
     let done = 0
     for (const one of this.#confirming) {
@@ -54,7 +58,7 @@ export class LeaderReads {
     if (done > 0) this.#confirming.splice(0, done)
   }
 
-  /** All that wait, in order; the queues are empty afterwards. */
+  /** Removes and returns all pending reads, in order. */
   takeAll(): ReadonlyArray<LeaderRead> {
     const all = [...this.#confirming.map((one) => one.read), ...this.#waiting]
     this.#waiting = []
@@ -69,7 +73,7 @@ interface Forwarded {
   readonly deadlineMs: number
 }
 
-/** Reads that this follower forwarded or is about to forward: those of one turn share one question. */
+/** The reads that this follower has forwarded or is about to forward. Reads from the same tick share one request. */
 export class ForwardedReads {
   #open: Forwarded | undefined
   #asked: Array<Forwarded> = []
@@ -77,8 +81,8 @@ export class ForwardedReads {
   #count = 0
 
   /**
-   * `firstId` is drawn by chance at each start: the leader may still answer a question that this node asked in its life before, in
-   * the same term, and that answer must not be taken for one of now.
+   * `firstId` is random at each start. The leader may still respond, in the same term, to a request from this node's
+   * previous process, and that response must not match a current request.
    */
   constructor(firstId: number) {
     this.#nextId = firstId
@@ -87,7 +91,7 @@ export class ForwardedReads {
   get count(): number {
     return this.#count
   }
-  /** When the oldest gives up; the leader may be gone or the message lost. */
+  /** When the oldest request times out, in case the leader has failed or the message was lost. */
   get deadlineMs(): number {
     return (this.#asked[0] ?? this.#open)?.deadlineMs ?? Number.POSITIVE_INFINITY
   }
@@ -98,7 +102,7 @@ export class ForwardedReads {
     this.#count++
   }
 
-  /** The id of the question to send now, if there is one. */
+  /** Returns the id of the request to send now, if there is one. */
   ask(): number | undefined {
     const open = this.#open
     if (open === undefined) return undefined
@@ -107,7 +111,7 @@ export class ForwardedReads {
     return open.id
   }
 
-  /** The tickets of one question; empty when it is not asked any more. */
+  /** Removes a request and returns its tickets. Returns none if the request is no longer pending. */
   answered(id: number): ReadonlyArray<number> {
     const at = this.#asked.findIndex((one) => one.id === id)
     if (at < 0) return []
@@ -137,7 +141,7 @@ export class ForwardedReads {
     const tickets: Array<number> = []
     for (const question of questions) tickets.push(...question.tickets)
     this.#count -= tickets.length
-    assert(this.#count >= 0, "a forwarded read must be answered once")
+    assert(this.#count >= 0, "a forwarded read must complete exactly once")
     return tickets
   }
 }

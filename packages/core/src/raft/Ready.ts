@@ -1,55 +1,64 @@
 /**
- * What the machine wants done: the contract between Raft and whoever owns its disk, network and state machine.
+ * The output of the Raft state machine, and its contract with the caller, which owns the disk, the network and the
+ * application state.
  *
  * ```
  *   loop:  step / tick / propose / …      any number of inputs
- *          ready()                        takes everything the machine has produced since the last call
- *            1. write  `write` to the log, in order; it becomes durable later
- *            2. send   `messages` at once: nothing in them promises what is not durable yet
- *            3. apply  `apply` in order, then tell `applied(index)`
- *            4. answer `fates` and `reads`
- *          advance(sequence)              when the write with that sequence number, and all before it, are durable
+ *          ready()                        returns all output since the last call
+ *            1. write `write` to the log, in order; it becomes durable later
+ *            2. send `messages` immediately; none of them depends on data that is not durable
+ *            3. apply `apply` in order, then call `applied(index)`
+ *            4. respond to `fates` and `reads`
+ *          advance(sequence)              once that write and all earlier writes are durable
  * ```
- * `ready` is called until it answers undefined. What there is to apply comes in slices: a shell may let others have their turn
- * between two calls, and nothing else depends on when the next one comes.
+ * Call `ready` until it returns undefined. Entries to apply come in batches, and the caller may yield to other tasks
+ * between calls. Nothing else depends on when the next call happens.
  *
- * The machine itself holds back what relies on a write (votes, append answers, its own place in the quorum) until `advance`
- * says that it is durable, so a shell cannot get that order wrong; it may have any number of writes under way. A write that
- * fails is never followed by `advance`: the node stops.
+ * The state machine itself holds back everything that depends on a write (votes, append responses, its own part of the
+ * quorum) until `advance` reports the write as durable. The caller therefore cannot get that order wrong, and may have
+ * any number of writes in flight. If a write fails, never call `advance`; the node must stop.
  */
 import type { Entry, HardState, Snapshot } from "./Entry.ts"
 import type { Message } from "./Message.ts"
 
 export interface Write {
-  /** Rises by one with each write. */
+  /** Increases by one with each write. */
   readonly sequence: number
   readonly hardState: HardState | undefined
-  /** A snapshot received from the leader: it replaces the whole log. Written before `entries`. */
+  /** A snapshot from the leader, which replaces the whole log. Write it before `entries`. */
   readonly snapshot: Snapshot | undefined
-  /** Consecutive. If the log holds entries at or beyond the first index, those are cut first. */
+  /** Consecutive entries. First truncate any existing entries at or after the first index. */
   readonly entries: ReadonlyArray<Entry>
 }
 
 export type Apply =
   | { readonly _tag: "Entry"; readonly entry: Entry; readonly ticket: number | undefined }
-  /** The state machine's state is replaced. */
+  /** Replaces the application state with the snapshot. */
   | { readonly _tag: "Snapshot"; readonly snapshot: Snapshot }
 
 /**
- * How a proposal that this node accepted ended. `Committed` is reported by `apply` (with its ticket), the others here.
- * `Lost`: another entry took its place, it will never be applied. `Superseded`: a snapshot took its place, so this node cannot
- * know whether it was applied; the state machine (command ids) can tell.
+ * The outcome of a proposal that was not applied here. A committed proposal is reported in `apply` instead, with its
+ * ticket.
+ * `Lost`: another entry replaced it, so it will never be applied.
+ * `Superseded`: a snapshot replaced it, so Raft cannot tell whether it was applied. The application can, from its
+ * command ids.
  */
 export interface ProposalFate {
   readonly ticket: number
   readonly fate: "Lost" | "Superseded"
 }
 
-/** `index`: the read is linearizable once everything up to it is applied here. Null: refused, ask again. */
+/**
+ * The result of a read request. The read is linearizable once `index` is applied locally. If `index` is null, the
+ * request was rejected and should be retried.
+ */
 export interface ReadOutcome {
   readonly ticket: number
   readonly index: number | null
-  /** Given by the lease, not by a round: if `leaseHolds` says no *after* the image was read, ask again (rule 28). */
+  /**
+   * Whether the index came from the lease and not from a round. If so, retry unless `leaseHolds` is still true *after*
+   * reading the image (rule 28).
+   */
   readonly lease: boolean
 }
 

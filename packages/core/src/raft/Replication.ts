@@ -1,8 +1,9 @@
 /**
- * The leader's side: what each peer is sent, what its answers mean, and what is committed.
+ * The leader side of Raft replication: sends entries to each peer, handles the responses, and advances the commit
+ * index.
  *
- * Everything is sent by `flush`, once a turn, so that all that came in a turn shares its messages. Sending overlaps the leader's
- * own write; the leader's place in the quorum waits for it.
+ * `flush` sends everything once per event-loop tick, so all inputs of a tick share messages. Sending overlaps with the
+ * leader's own write, but the leader counts toward the quorum only once that write is durable.
  */
 import { assert } from "../base/Assert.ts"
 import { becomeFollower } from "./Election.ts"
@@ -15,9 +16,9 @@ import type { Progress } from "./Progress.ts"
 import { answerConfirmed, attachReads, readsWantRound } from "./ReadIndexing.ts"
 import { onChunkAnswered, sendChunks } from "./SnapshotTransfer.ts"
 
-/** Everything that the leader has to say now. */
+/** Sends all of the leader's pending messages. */
 export function flush(p: Participant, leadership: Leadership): void {
-  assert(p.persistence.hardStateDurable, "a leader must not send in a term that a crash would make it forget")
+  assert(p.persistence.hardStateDurable, "a leader must not send before its term is durable")
   const alone = leadership.peers.length === 0
   const broadcast = (leadership.roundWanted && !alone) || readsWantRound(p, leadership)
   if (broadcast) {
@@ -34,12 +35,12 @@ function sendTo(p: Participant, leadership: Leadership, peer: Progress, broadcas
   if (peer.state !== "snapshot" && !p.log.reaches(peer.next)) peer.becomeSnapshot()
   const sent = !peer.silent && sendLog(p, leadership, peer)
   if (sent) return
-  // Told at once, also when there is nothing else to say: a follower's readers wait for it.
+  // Send a new commit index immediately, even without entries, because the follower's readers are waiting for it.
   const commitNews = peer.state === "replicate" && Math.min(p.log.commitIndex, peer.match) > peer.commitSent
   if (broadcast || commitNews) sendAppend(p, leadership, peer, [])
 }
 
-/** Entries or chunks, as far as the peer's state allows. Returns whether anything was sent. */
+/** Sends entries or snapshot chunks, as far as the peer's state allows. Returns whether anything was sent. */
 function sendLog(p: Participant, leadership: Leadership, peer: Progress): boolean {
   let sent = false
   switch (peer.state) {
@@ -59,7 +60,10 @@ function sendLog(p: Participant, leadership: Leadership, peer: Progress): boolea
   return sent
 }
 
-/** With entries, so that a guess that was right costs no round. They are one message, not counted as in flight. */
+/**
+ * Sends a probe. It includes entries, so that a correct guess costs no extra round trip. They do not count as bytes in
+ * flight.
+ */
 function sendProbe(p: Participant, leadership: Leadership, peer: Progress): void {
   peer.probing = true
   sendAppend(p, leadership, peer, takeFrom(p, peer.next, p.options.appendBytesMax))
@@ -67,7 +71,7 @@ function sendProbe(p: Participant, leadership: Leadership, peer: Progress): void
 
 function sendEntries(p: Participant, leadership: Leadership, peer: Progress): boolean {
   const room = p.options.inflightBytesMax - peer.inflightBytes
-  // One entry is always allowed, however large, when nothing else is in flight.
+  // If nothing else is in flight, one entry is always allowed, however large.
   if (peer.inflightBytes > 0 && room < entryBytes(p.log.entryAt(peer.next)!)) return false
   const entries = takeFrom(p, peer.next, Math.min(p.options.appendBytesMax, room))
   sendAppend(p, leadership, peer, entries)
@@ -77,7 +81,7 @@ function sendEntries(p: Participant, leadership: Leadership, peer: Progress): bo
   return true
 }
 
-/** Entries from `first` on, at least one if there is any, then as many as fit. */
+/** Returns as many entries from `first` on as fit in `bytesMax`, but at least one if there are any. */
 function takeFrom(p: Participant, first: number, bytesMax: number): Array<Entry> {
   const entries: Array<Entry> = []
   let bytes = 0
@@ -91,10 +95,10 @@ function takeFrom(p: Participant, first: number, bytesMax: number): Array<Entry>
 }
 
 function sendAppend(p: Participant, leadership: Leadership, peer: Progress, entries: ReadonlyArray<Entry>): void {
-  // A peer that needs a snapshot is only told that the leader lives: nothing is known to precede what it would be sent.
+  // A peer that needs a snapshot gets only a heartbeat, because no matching previous entry is known.
   const previousIndex = peer.state === "snapshot" ? 0 : peer.next - 1
   const previousTerm = previousIndex === 0 ? 0 : p.log.termAt(previousIndex)
-  assert(previousTerm !== undefined, "the entry before a frame must be known")
+  assert(previousTerm !== undefined, "the entry before an append must be known")
   const commit = Math.min(p.log.commitIndex, previousIndex + entries.length)
   if (commit > peer.commitSent) peer.commitSent = commit
   const round = leadership.round
@@ -121,13 +125,16 @@ function noteAcknowledged(p: Participant, peer: Progress): void {
     peer.acknowledged = { index: peer.match, term }
 }
 
-/** The peer that a message of this term comes from; undefined for strangers, whose answers count for nothing (rule 18). */
+/**
+ * Records a response and returns its peer. Returns undefined for another term or a non-member, whose responses are
+ * ignored (rule 18).
+ */
 function answering(p: Participant, m: AppendResponse | SnapshotResponse): Progress | undefined {
   const leadership = p.leadership
   if (leadership === undefined || m.term !== p.term) return undefined
   const peer = leadership.peer(m.from)
   if (peer === undefined) return undefined
-  assert(m.round <= leadership.round, "a round must be sent before it is answered")
+  assert(m.round <= leadership.round, "a round must be sent before it is acknowledged")
   peer.heard(m.round)
   return peer
 }
@@ -136,18 +143,22 @@ export function onAppendResponse(p: Participant, m: AppendResponse): void {
   const peer = answering(p, m)
   if (peer === undefined) return
   assert(m.matchIndex <= p.log.lastIndex, "a peer must not hold more of this leader's log than the leader")
-  // A late copy of this response costs a probe: counting less is always safe.
+  // A late duplicate of this response costs only a probe, because lowering the match index is always safe.
   if (m.forgot === true) peer.match = Math.min(peer.match, m.matchIndex)
   const moved = peer.matched(m.matchIndex)
   noteAcknowledged(p, peer)
   if (m.mismatch !== null) onMismatch(p, peer, m.mismatch)
   else if (peer.state === "probe" && peer.match >= peer.next - 1) peer.becomeReplicate()
-  // Within reach of the cache, by its snapshot or by appends that raced it: whatever is still on the way is not needed.
+  // The peer can now be served from the cache, thanks to its snapshot or to appends that overtook it. The remaining
+  // chunks are not needed.
   else if (peer.state === "snapshot" && p.log.reaches(peer.match + 1)) peer.becomeReplicate()
   if (moved) commitByQuorum(p)
 }
 
-/** The peer does not hold the entry before a frame. Each probe retires at least one term of the peer's log (Raft section 5.3). */
+/**
+ * Handles a peer that lacks the entry before an append. Each probe skips at least one term of the peer's log (Raft
+ * section 5.3).
+ */
 function onMismatch(p: Participant, peer: Progress, mismatch: NonNullable<AppendResponse["mismatch"]>): void {
   if (peer.state === "snapshot" || mismatch.previousIndex <= peer.match) return
   if (peer.state === "probe" && mismatch.previousIndex !== peer.next - 1) return
@@ -166,21 +177,25 @@ export function onSnapshotResponse(p: Participant, m: SnapshotResponse): void {
 }
 
 /**
- * Raft section 5.4.2: only an entry of the leader's own term is committed by counting; those before it come with it. Counted is what
- * a majority of the voters of the configuration in force holds durably, this leader by its own durable log.
+ * Advances the commit index to the highest entry that is durable on a majority of the current voters, counting the
+ * leader by its own durable log. Only an entry of the leader's own term is committed this way, and earlier entries
+ * commit with it (Raft section 5.4.2).
  */
 export function commitByQuorum(p: Participant): void {
   const leadership = p.leadership
   if (leadership === undefined) return
   const reached = leadership.quorumMatch(p.membership.configuration, p.self, p.persistence.persistedIndex)
   if (reached <= p.log.commitIndex || reached < leadership.firstIndex) return
-  assert(p.log.termAt(reached) === p.term, "what lies behind a leader's first entry must be of its term")
+  assert(p.log.termAt(reached) === p.term, "entries after a leader's first entry must have its term")
   p.log.commitTo(reached)
-  // A leader that removed itself leads until that is committed, and no longer (dissertation 4.2.2).
+  // A leader that has removed itself steps down as soon as the removal is committed (dissertation 4.2.2).
   if (p.membership.fromIndex <= reached && !p.isVoter) retire(p, leadership)
 }
 
-/** The others learn of the commit, and the one that is furthest takes over without waiting for a timeout. */
+/**
+ * Steps down after sending the commit index to the peers. The most up-to-date voter takes over without waiting for a
+ * timeout.
+ */
 function retire(p: Participant, leadership: Leadership): void {
   flush(p, leadership)
   let best: Progress | undefined
@@ -192,13 +207,13 @@ function retire(p: Participant, leadership: Leadership): void {
   becomeFollower(p, p.term, undefined)
 }
 
-/** Dissertation 3.10: the target campaigns once it has the whole log. */
+/** Sends TimeoutNow once the transfer's target has the whole log (dissertation 3.10). */
 function orderCampaign(p: Participant, leadership: Leadership): void {
   const handover = leadership.handover
   if (handover === undefined || handover.ordered) return
   if (leadership.peer(handover.target)?.match !== p.log.lastIndex) return
   handover.ordered = true
-  // Rule 28: before TimeoutNow leaves, not after.
+  // Rule 28: give up the lease before TimeoutNow is sent.
   leadership.leaseGivenUp = true
   p.send({ _tag: "TimeoutNow", from: p.self, to: handover.target, term: p.term })
 }

@@ -1,6 +1,7 @@
 /**
- * A snapshot while it comes in, chunk by chunk, in order. One at a time, from one leader in one term, bounded by
- * `snapshotBytesMax`. It knows nothing of the log: whether the snapshot is needed was decided before.
+ * Reassembles an incoming snapshot from its chunks, in order. There is one assembly at a time, from one leader in one
+ * term, bounded by `snapshotBytesMax`. It knows nothing about the log; the caller has already decided that the snapshot
+ * is needed.
  */
 import { assert } from "../base/Assert.ts"
 import { concatBytes } from "../base/Bytes.ts"
@@ -38,7 +39,7 @@ export class Assembly {
     )
   }
 
-  /** Only the chunk that continues what is here is taken: doubled, overtaken and oversized ones change nothing. */
+  /** Adds a chunk if it is the next in order. Duplicate, out-of-order and oversized chunks are ignored. */
   add(chunk: SnapshotChunk): void {
     assert(this.belongs(chunk), "a chunk must belong to the snapshot that it is added to")
     if (this.#complete || chunk.offset !== this.#receivedBytes) return
@@ -50,7 +51,7 @@ export class Assembly {
   }
 
   finish(): Snapshot {
-    assert(this.#complete, "a snapshot must be whole before it is installed")
+    assert(this.#complete, "a snapshot must be complete before it is installed")
     const payload = this.#parts.length === 1 ? this.#parts[0]! : concatBytes(this.#parts)
     return { index: this.snapshotIndex, term: this.snapshotTerm, configuration: this.#configuration, payload }
   }

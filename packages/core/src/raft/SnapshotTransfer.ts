@@ -1,8 +1,9 @@
 /**
- * The leader's side of a snapshot transfer: chunks in order, bounded in flight, from the newest snapshot that is durable here.
+ * The leader side of a snapshot transfer: sends the latest durable snapshot in ordered chunks, with a bounded number in
+ * flight.
  *
- * A transfer goes back to what the receiver has when a chunk was lost, and starts over with a newer snapshot when its own is gone.
- * It makes no snapshots: `snapshotWanted` tells the shell that a peer waits for a newer one.
+ * If a chunk is lost, the transfer rewinds to the receiver's offset. If its snapshot is deleted, it restarts with a
+ * newer snapshot. This module takes no snapshots; `snapshotWanted` tells the caller when a peer needs a newer one.
  */
 import { assert } from "../base/Assert.ts"
 import type { Leadership } from "./Leadership.ts"
@@ -10,13 +11,16 @@ import type { SnapshotResponse } from "./Message.ts"
 import type { Participant } from "./Participant.ts"
 import type { Progress, SnapshotSend } from "./Progress.ts"
 
-/** Of use to a peer: newer than what it holds, and what comes after it can be sent from the cache. */
+/**
+ * Returns whether the latest snapshot helps the peer: it is ahead of the peer's log, and the entries after it are still
+ * cached.
+ */
 function newestServes(p: Participant, peer: Progress): boolean {
   const { index } = p.log.snapshot
   return index > peer.match && p.log.reaches(index + 1)
 }
 
-/** A peer is too far behind for the cache, and the newest snapshot does not bridge the gap. */
+/** Returns whether some peer lags too much for the cache, and the latest snapshot does not bridge the gap. */
 export function snapshotWanted(p: Participant): boolean {
   const leadership = p.leadership
   if (leadership === undefined) return false
@@ -26,9 +30,9 @@ export function snapshotWanted(p: Participant): boolean {
   return false
 }
 
-/** Sends the chunks that may be in flight. Returns whether anything was sent. */
+/** Sends as many chunks as may be in flight. Returns whether anything was sent. */
 export function sendChunks(p: Participant, leadership: Leadership, peer: Progress): boolean {
-  assert(peer.state === "snapshot", "chunks go to a peer that needs a snapshot")
+  assert(peer.state === "snapshot", "chunks must be sent only to a peer that needs a snapshot")
   peer.transfer ??= beginTransfer(p, peer)
   const transfer = peer.transfer
   if (transfer === undefined) return false
@@ -39,7 +43,7 @@ export function sendChunks(p: Participant, leadership: Leadership, peer: Progres
     if (peer.inflightBytes > 0 && peer.inflightBytes + size > p.options.inflightBytesMax) break
     const bytes = p.snapshots.read(transfer.index, transfer.nextOffset, size)
     if (bytes === undefined) {
-      // Gone: the next turn begins with the newest, if that is another one.
+      // The snapshot was deleted. The next tick starts over with the latest snapshot.
       peer.transfer = undefined
       break
     }
@@ -74,8 +78,8 @@ function sendChunk(
   bytes: Uint8Array
 ): void {
   const offset = transfer.nextOffset
-  assert(bytes.length > 0 || transfer.totalBytes === 0, "a snapshot source must not answer a part with nothing")
-  assert(offset + bytes.length <= transfer.totalBytes, "a snapshot source must not answer beyond the snapshot's end")
+  assert(bytes.length > 0 || transfer.totalBytes === 0, "a snapshot source must not return an empty chunk")
+  assert(offset + bytes.length <= transfer.totalBytes, "a snapshot source must not return bytes beyond the snapshot's end")
   transfer.nextOffset = offset + bytes.length
   transfer.complete = transfer.nextOffset === transfer.totalBytes
   p.send({
@@ -94,7 +98,7 @@ function sendChunk(
 }
 
 function goBack(p: Participant, transfer: SnapshotSend, offset: number): void {
-  // All was received but never said to be installed: the last chunk asks again.
+  // If the peer has all bytes but never confirmed the installation, resend the last chunk to get a new response.
   const lastChunk = Math.max(0, transfer.totalBytes - p.options.snapshotChunkBytes)
   transfer.acknowledgedBytes = offset === transfer.totalBytes ? lastChunk : offset
   transfer.nextOffset = transfer.acknowledgedBytes
@@ -103,7 +107,7 @@ function goBack(p: Participant, transfer: SnapshotSend, offset: number): void {
   transfer.progressAtMs = p.nowMs
 }
 
-/** An answer to a chunk. Returns whether the snapshot is in place at the peer. */
+/** Handles the response to a chunk. Returns whether the peer has installed the snapshot. */
 export function onChunkAnswered(p: Participant, peer: Progress, m: SnapshotResponse): boolean {
   const transfer = peer.transfer
   if (m.installed) {
@@ -121,7 +125,8 @@ export function onChunkAnswered(p: Participant, peer: Progress, m: SnapshotRespo
     transfer.progressAtMs = p.nowMs
   } else if (m.receivedBytes < transfer.nextOffset && m.receivedBytes !== transfer.wentBackTo) {
     if (m.receivedBytes >= transfer.acknowledgedBytes) goBack(p, transfer, m.receivedBytes)
-    // Less than it had: the receiver began anew, or an old answer comes late. Believed now and then, or chunks would breed chunks.
+    // Fewer bytes than before: either the receiver restarted, or this response is late. Rewind at most once per
+    // heartbeat interval, or each resent chunk could trigger more resends.
     else if (p.nowMs - transfer.begunAnewAtMs >= p.options.heartbeatMs) {
       transfer.begunAnewAtMs = p.nowMs
       goBack(p, transfer, m.receivedBytes)
