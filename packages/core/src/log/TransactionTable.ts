@@ -159,11 +159,6 @@ export class TransactionTable {
     return false
   }
 
-  /** Producers whose transaction has ended at or beyond `offset`, by a marker that is not committed. */
-  endedFrom(offset: number): ReadonlyArray<number> {
-    return this.#unsettled.filter(({ markerOffset }) => markerOffset >= offset).map(({ producerId }) => producerId)
-  }
-
   /**
    * Rolls back after the log was truncated to `endOffset`. Returns false if a committed marker was removed, in which
    * case the state must be rebuilt.

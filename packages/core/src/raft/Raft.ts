@@ -142,10 +142,6 @@ export class Raft {
   get configuration(): Configuration {
     return this.#p.membership.configuration
   }
-  /** Index of the entry that the configuration in force came with; 0: the bootstrap or a snapshot. */
-  get configurationIndex(): number {
-    return this.#p.membership.fromIndex
-  }
   /** The first index that the latest snapshot does not cover. */
   get firstIndex(): number {
     return this.#p.log.snapshot.index + 1

@@ -1,28 +1,38 @@
-/** What the metadata log says of one partition, as its replicas need it: the only way in which a role changes. */
+/**
+ * A replica's assignment: the part of a partition's metadata that its replicas need. A replica gets a role only through
+ * an assignment.
+ */
 import type { ReplicaId } from "./Frame.ts"
 import { sameReplica } from "./Seat.ts"
 
 export interface Assignment {
   readonly epoch: number
   readonly configVersion: number
-  /** Null: offline. */
+  /** Null if the partition is offline. */
   readonly leader: ReplicaId | null
   readonly unclean: boolean
-  /** Voters of the partition: the denominator of every quorum. Those whose directory is lost stay until they are removed. */
+  /**
+   * The partition's voting replicas, from which every quorum is computed. A replica whose directory is lost still
+   * counts until it is removed.
+   */
   readonly counted: ReadonlyArray<ReplicaId>
-  /** Replicas being added: they get the log, they count for nothing. */
+  /** Replicas that are being added. They receive the log but count toward no quorum. */
   readonly learners: ReadonlyArray<ReplicaId>
-  /** The node that joins or leaves `counted` next: a commit also needs a majority of the resulting set (rule 36). */
+  /**
+   * The node that joins or leaves `counted` next. While it is set, a commit also needs a majority of the resulting set
+   * (rule 36).
+   */
   readonly pending?: number | undefined
   readonly minInSync: number
   /**
-   * Nodes of the in-sync set as the image has it when the epoch begins: the new leader goes on from there, as in Kafka, so that acks=all is
-   * not refused until the followers have answered. It decides no commit. Absent: everybody in epoch 0, later the leader alone.
+   * The in-sync set in the image when the epoch starts. As in Kafka, the new leader starts from this set, so it need
+   * not reject acks=all until the followers respond. The set never decides a commit. If absent, it is all replicas in
+   * epoch 0, and only the leader in later epochs.
    */
   readonly isr?: ReadonlyArray<number>
   /**
-   * Whether this process may lead in `epoch`: elected after the registration of its current incarnation (rule 19). The shell
-   * computes it from `electedAt` and `registeredAt` of the image.
+   * Whether this process may lead in `epoch`, which requires that it was elected after its current incarnation
+   * registered (rule 19). The caller computes this from the image's `electedAt` and `registeredAt`.
    */
   readonly mayLead: boolean
 }
@@ -33,7 +43,7 @@ const sameReplicas = (a: ReadonlyArray<ReplicaId>, b: ReadonlyArray<ReplicaId>):
   return true
 }
 
-/** But for the in-sync set, which matters only when an epoch begins. */
+/** Compares two assignments, ignoring the in-sync set, which matters only when an epoch starts. */
 export const sameAssignment = (a: Assignment, b: Assignment): boolean =>
   a.epoch === b.epoch &&
   a.configVersion === b.configVersion &&
@@ -48,21 +58,30 @@ export const sameAssignment = (a: Assignment, b: Assignment): boolean =>
 export interface ReplicaOptions {
   /** Kafka's `replica.lag.time.max.ms`. */
   readonly lagTimeMaxMs: number
-  /** How long a frame of an epoch that the metadata here does not know yet is kept before it is answered `NotYet` (R12). */
+  /**
+   * How long to hold an append request for an epoch that is not in the local metadata yet, before responding with
+   * `NotYet`.
+   */
   readonly metadataWaitMs: number
   readonly handOverMs: number
-  /** Bytes sent to one follower and not yet answered. */
+  /** The maximum unacknowledged bytes per follower. */
   readonly inflightBytesMax: number
   readonly inflightFramesMax: number
-  /** A learner whose verified position is at most this many offsets behind may be counted. */
+  /** The maximum lag, in offsets, at which a learner may be promoted to a counted replica. */
   readonly caughtUpOffsets: number
-  /** The same in time, for a load that is always ahead by more. Whoever is not further behind joins the in-sync set, too. */
+  /**
+   * The same limit as a time, for loads under which a learner always lags by more offsets. A follower within this lag
+   * also joins the in-sync set.
+   */
   readonly caughtUpMs: number
-  /** A frame without answer is sent again after this time. */
+  /** How long to wait for a response before retrying an append request. */
   readonly retryMs: number
-  /** An idle follower hears of the high watermark so long after the last frame: before that another one may take it along. */
+  /**
+   * How long after the last request an idle follower is sent a new high watermark. Until then, the next append may
+   * carry it.
+   */
   readonly highWatermarkDelayMs: number
-  /** The high watermark is noted in the WAL after it has moved by so many offsets, or when the partition goes idle. */
+  /** The high watermark is written to the WAL after it has advanced by this many offsets. */
   readonly highWatermarkNoteOffsets: number
 }
 
@@ -79,17 +98,20 @@ export const defaultReplicaOptions: ReplicaOptions = {
   highWatermarkNoteOffsets: 10_000
 }
 
-/** A replica's log as recovery found it. Everything in it is durable. */
+/** A replica's log as found by recovery. All of it is durable. */
 export interface RecoveredReplica {
   /**
-   * In log order; the first is in force at `logStartOffset`, and `unclean` if an epoch at or before it began uncleanly. A new log
-   * is [ORIGIN].
+   * The epoch starts in log order. The first is the epoch at `logStartOffset`, and is `unclean` if it or an earlier
+   * epoch started uncleanly. A new log has [ORIGIN].
    */
   readonly markers: ReadonlyArray<{ readonly epoch: number; readonly offset: number; readonly unclean: boolean }>
   readonly logStartOffset: number
   readonly logEndOffset: number
   readonly highWatermark: number
   readonly promised: number
-  /** Of the writes of a former life in this process: news of those may still come, and must not be taken for this one's. */
+  /**
+   * The last write sequence of an earlier replica of this partition in this process. Its writes may still complete, and
+   * must not be mistaken for this replica's.
+   */
   readonly lastSequence?: number
 }

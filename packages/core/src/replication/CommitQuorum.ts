@@ -1,27 +1,33 @@
-/** How far a set of counted replicas has committed a leader's log: rules 6, 17 and 26 as arithmetic. */
+/** Quorum arithmetic: computes how much of a leader's log the counted replicas have committed (rules 6, 17 and 26). */
 import { assert } from "../base/Assert.ts"
 
 export const majorityOf = (counted: number): number => Math.floor(counted / 2) + 1
 
 /**
- * Q: replicas that must hold a record durably. Never less than a majority, whatever `minInSync` says (rule 26), and never more
- * than there are: with fewer replicas than `minInSync` an append with acks=all is refused, as in Kafka, while one with acks=1
- * commits and can be read.
+ * Returns the commit quorum Q, the number of replicas that must hold a record durably. Q is at least a majority,
+ * whatever `minInSync` says (rule 26), and at most the number of replicas. So with fewer replicas than `minInSync`, an
+ * acks=all append is rejected, as in Kafka, but an acks=1 append still commits and can be read.
  */
 export const quorumOf = (counted: number, minInSync: number): number =>
   Math.min(counted, Math.max(majorityOf(counted), minInSync))
 
-/** Nothing is held by enough replicas that have the leader's marker. */
+/** The offset used when too few replicas have the leader's epoch start record. */
 export const NOT_HELD = -1
 
 export interface Held {
-  /** A majority holds the leader's marker and everything below this offset; `NOT_HELD` when the marker is not on a majority. */
+  /**
+   * The offset up to which a majority has the log, including the leader's epoch start record. `NOT_HELD` if no majority
+   * has that record.
+   */
   readonly byMajority: number
-  /** The same of Q replicas. */
+  /** The same offset for Q replicas. */
   readonly byQuorum: number
 }
 
-/** The `rank`-th greatest, 1 for the greatest; `NOT_HELD` where there are fewer. Allocates nothing: it is asked for with each answer. */
+/**
+ * Returns the `rank`-th largest offset (1 is the largest), or `NOT_HELD` if there are too few. It does not allocate,
+ * because it runs for every acknowledgement.
+ */
 export const greatest = (offsets: ReadonlyArray<number>, rank: number): number => {
   for (let i = 0; i < offsets.length; i++) {
     const offset = offsets[i]!
@@ -38,27 +44,31 @@ export const greatest = (offsets: ReadonlyArray<number>, rank: number): number =
 }
 
 /**
- * `offsets`: one entry a counted replica, the end of its verified and durable prefix where that lies in the leader's own epoch,
- * else `NOT_HELD` (rule 1: an offset that equals the marker's start does not show that the marker is held).
+ * Computes how much of the log a majority and a quorum hold. `offsets` has one entry per counted replica: the end of
+ * its verified, durable prefix if that is in the leader's epoch, or else `NOT_HELD`. Reaching the epoch's start offset
+ * does not prove that a replica has the epoch start record (rule 1).
  */
 export function heldBy(offsets: ReadonlyArray<number>, minInSync: number): Held {
   const held = {
     byMajority: greatest(offsets, majorityOf(offsets.length)),
     byQuorum: greatest(offsets, quorumOf(offsets.length, minInSync))
   }
-  assert(held.byQuorum <= held.byMajority, "what a quorum holds, a majority must hold")
+  assert(held.byQuorum <= held.byMajority, "a majority must hold everything that a quorum holds")
   return held
 }
 
-/** Rule 36: what also a majority of the next set holds. `next`: its offsets, as for `heldBy`. */
+/**
+ * Limits `held` to what a majority of the next replica set also holds (rule 36). `next` has that set's offsets, as for
+ * `heldBy`.
+ */
 export const heldJointly = (held: Held, next: ReadonlyArray<number>): Held => {
   const byNext = greatest(next, majorityOf(next.length))
   return { byMajority: Math.min(held.byMajority, byNext), byQuorum: Math.min(held.byQuorum, byNext) }
 }
 
 /**
- * Rule 6: with the marker on a majority everything before it is committed (Raft section 5.4.2, the marker as the no-op of the
- * term); beyond its start Q replicas are asked for.
+ * Returns the committed offset (rule 6). Once a majority has the epoch start record, everything before it is committed;
+ * the record acts like the no-op entry of a Raft term (Raft section 5.4.2). Later records need Q replicas.
  */
 export const committedBy = (held: Held, markerOffset: number): number =>
   held.byMajority === NOT_HELD ? NOT_HELD : Math.max(markerOffset, held.byQuorum)

@@ -1,8 +1,9 @@
 /**
- * Compares a frame with a log, by markers only: two logs that hold the same epoch hold the same content at the same offsets of
- * it, so they can differ only in which epochs they hold and where these end.
+ * Divergence detection: compares an append request with the local log, using only epoch start records. Within one
+ * epoch, two logs have the same content at the same offsets, so they can differ only in which epochs they have and
+ * where those epochs end.
  *
- * It decides nothing: the follower truncates, resets or appends by what it says.
+ * These functions have no side effects. The follower truncates, resets or appends based on their results.
  */
 import type { Frame } from "./Frame.ts"
 import type { Markers } from "./Markers.ts"
@@ -10,15 +11,18 @@ import { comparePoints, NOWHERE, type Point } from "./Point.ts"
 import type { ReplicaLog } from "./ReplicaLog.ts"
 
 export interface Agreement {
-  /** The last place that both hold, walking from the frame's `previous`. */
+  /** The last position that the request and the log share, scanning from the request's `previous`. */
   readonly agreed: Point
-  /** Whether an entry of the frame contradicts the entry held behind `agreed`: the only reason to truncate (rule 2). */
+  /**
+   * Whether the request conflicts with the local entry after `agreed`, which is the only reason to truncate (rule 2).
+   */
   readonly contradicted: boolean
 }
 
 /**
- * Whether this log holds the place that the frame continues. What lies before its own start is a committed prefix, which every
- * later leader has: it counts as held, but across an unclean election (rule 21).
+ * Returns whether this log contains the position that the request continues from. A position before the local log start
+ * counts as contained, because that prefix is committed and every later leader has it. The exception is an unclean
+ * election in between (rule 21).
  */
 export function holdsPrevious<D>(log: ReplicaLog<D>, frame: Frame<D>): boolean {
   if (log.contains(frame.previous)) return true
@@ -27,17 +31,17 @@ export function holdsPrevious<D>(log: ReplicaLog<D>, frame: Frame<D>): boolean {
   return before && !log.markers.missUnclean(frame.uncleanEpoch)
 }
 
-/** Walks frame and log side by side from `previous`, which the log holds. */
+/** Scans the request and the log side by side from `previous`, which the log must contain. */
 export function lastAgreed<D>(log: ReplicaLog<D>, frame: Frame<D>): Agreement {
   const { start } = log
   const logEnd = log.end.offset
   let epoch = frame.previous.epoch
   for (let i = 0; ; i++) {
     const marker = frame.markers[i]
-    // The frame holds records of `epoch` up to here; then a marker, or it ends.
+    // The request has records of `epoch` up to this offset, where either the next epoch starts or the request ends.
     const until = marker?.offset ?? frame.end.offset
     if (epoch < start.epoch) {
-      // Dropped here: only what reaches beyond the own start can contradict.
+      // This epoch was deleted locally, so only data beyond the local log start can conflict.
       if (until > start.offset) return { agreed: { epoch, offset: start.offset }, contradicted: true }
       if (marker === undefined) return { agreed: { epoch, offset: until }, contradicted: false }
       if (marker.epoch > start.epoch) return { agreed: { epoch, offset: until }, contradicted: true }
@@ -55,13 +59,19 @@ export function lastAgreed<D>(log: ReplicaLog<D>, frame: Frame<D>): Agreement {
   }
 }
 
-/** What a mismatch answers: the largest epoch <= the asked one and where it ends here, so that each step retires an epoch (rule 8). */
+/**
+ * Returns the hint for a mismatch: the largest local epoch <= the requested epoch, and its end offset. Each probe
+ * therefore skips at least one epoch (rule 8).
+ */
 export function hintFor<D>(log: ReplicaLog<D>, previous: Point): Point {
   const epoch = log.markers.largestTo(previous.epoch)
   return epoch < 0 ? NOWHERE : { epoch, offset: log.markers.endOf(epoch, log.end.offset) }
 }
 
-/** The largest place of the leader's log that a follower with this hint may hold; the log start when there is none (rules 7, 8). */
+/**
+ * Returns the highest position in the leader's log that a follower with this hint may have, or the log start if there
+ * is none (rules 7 and 8).
+ */
 export function largestHeld(markers: Markers, start: Point, logEnd: number, hint: Point): Point {
   let epoch = markers.largestTo(hint.epoch)
   while (epoch >= 0) {
@@ -73,7 +83,7 @@ export function largestHeld(markers: Markers, start: Point, logEnd: number, hint
   return start
 }
 
-/** Whether a frame is a piece of a log at all: entries in order and inside of it. */
+/** Returns whether an append request is well formed: its entries are in order and within its bounds. */
 export function wellFormed<D>(frame: Frame<D>): boolean {
   let epoch = frame.previous.epoch
   let offset = frame.previous.offset
@@ -86,7 +96,7 @@ export function wellFormed<D>(frame: Frame<D>): boolean {
   let end = frame.previous.offset
   for (let i = 0; i < frame.batches.length; i++) {
     const batch = frame.batches[i]!
-    // The first one may begin before `previous`: see `Batch`.
+    // The first batch may start before `previous`; see `Batch`.
     if ((i > 0 && batch.baseOffset < end) || batch.endOffset <= Math.max(end, batch.baseOffset)) return false
     if (batch.epoch > frame.end.epoch) return false
     end = batch.endOffset

@@ -1,8 +1,10 @@
 /**
- * The follower of one partition in one epoch: takes the leader's frames into its log and answers with what it has verified.
+ * The follower of one partition in one epoch. It appends the leader's requests to its log, and acknowledges the prefix
+ * that it has verified.
  *
- * It sees only frames of its own epoch from its own leader to this replica; the replica has filtered the rest. Owned by
- * `Replica`, made anew for each epoch: a verified position never outlives the epoch in which it was checked (rule 1).
+ * `Replica` owns the follower, and passes it only the requests from its leader, in its epoch, addressed to this
+ * replica. A new follower is created for each epoch, so a verified position never outlives the epoch in which it was
+ * checked (rule 1).
  */
 import { assert } from "../base/Assert.ts"
 import { type Agreement, hintFor, holdsPrevious, lastAgreed, wellFormed } from "./Divergence.ts"
@@ -14,18 +16,24 @@ export class Follower<D> {
   readonly leader: ReplicaId
   readonly epoch: number
   readonly #seat: Seat<D>
-  /** End of the prefix that was checked against this leader in this epoch: enqueued, maybe not durable. Never falls. */
+  /**
+   * The end of the prefix that was verified against this leader in this epoch. It is enqueued but may not be durable.
+   * Never decreases.
+   */
   #verified: Point | undefined
   #acknowledged: Point = NOWHERE
-  /** A frame that ends here waits for its answer. */
+  /** The end of the latest request that has not been fully acknowledged. */
   #owed: Point | undefined
-  /** The newest session of the leader with this replica: frames of an older one may come late. */
+  /** The latest session between the leader and this replica. Requests from an older session may still arrive. */
   #session = 0
-  /** As the leader's last frame told it. */
+  /** The value from the leader's last request; see `Frame.heldByAll`. */
   heldByAll = 0
-  /** No answer leaves before this write is durable: the promise that the first accepted frame raised (rule 9), or a log start. */
+  /**
+   * The write that must be durable before any acknowledgement is sent: the promise raised by the first accepted request
+   * (rule 9), or a new log start.
+   */
   #answersAfter = 0
-  /** What the current frame truncates is in a file. */
+  /** Whether the records that the current request truncates were saved to a file. */
   #isSaved = false
 
   constructor(seat: Seat<D>, leader: ReplicaId, epoch: number) {
@@ -42,7 +50,7 @@ export class Follower<D> {
     const { log } = this.#seat
     assert(
       frame.epoch === this.epoch && log.promised <= this.epoch,
-      "a frame must be accepted only at or above the promise"
+      "an append request must be accepted only at or above the promise"
     )
     if (!wellFormed(frame)) return
     const continues = this.#continues(frame)
@@ -55,7 +63,7 @@ export class Follower<D> {
       return
     }
     if (!continues && !this.#mayTake(frame, held)) return
-    // Rule 9: accepting raises the promise, before anything else of this frame is written.
+    // Rule 9: accepting a request raises the promise, before anything else in the request is written.
     if (log.promised < this.epoch) this.#answersAfter = log.promise(this.epoch, false)
     if (!held) this.#cut(frame.previous, frame, true)
     this.#session = Math.max(this.#session, frame.session)
@@ -68,12 +76,15 @@ export class Follower<D> {
     this.#acknowledge(false)
   }
 
-  /** More of the log became durable: one answer for all frames that it completes. */
+  /** Sends one acknowledgement for all requests that have just become durable. */
   durable(): void {
     if (this.#owed !== undefined) this.#acknowledge(true)
   }
 
-  /** Nearly every frame does: it goes on where the log ends, in the epoch that is in force there. Then there is nothing to compare. */
+  /**
+   * Returns whether the request continues exactly at the log end, in the latest epoch, so that there is nothing to
+   * compare. Nearly all requests do.
+   */
   #continues({ previous, markers, batches, bulk }: Frame<D>): boolean {
     const { markers: held, watermarks } = this.#seat.log
     if (bulk || markers.length > 0) return false
@@ -81,7 +92,7 @@ export class Follower<D> {
     return batches.length === 0 || batches[0]!.baseOffset >= previous.offset
   }
 
-  /** Records that the frame replaces are saved first. */
+  /** Returns whether the request can be applied now. Any records that it replaces are saved first. */
   #mayTake(frame: Frame<D>, held: boolean): boolean {
     const { log } = this.#seat
     const { agreed, contradicted } = held ? lastAgreed(log, frame) : { agreed: frame.previous, contradicted: true }
@@ -94,7 +105,7 @@ export class Follower<D> {
     return state !== "saving"
   }
 
-  /** Truncates where the frame contradicts, and only there; then takes what is not held yet. */
+  /** Truncates the log only if the request conflicts with it, and then appends the missing entries. */
   #append(frame: Frame<D>, agreement: Agreement): void {
     const { log } = this.#seat
     const { agreed } = agreement
@@ -103,7 +114,7 @@ export class Follower<D> {
     )
     const grows = agreement.contradicted || comparePoints(agreed, log.end) === 0
     if (!grows) {
-      assert(comparePoints(agreed, frame.end) === 0, "a frame that changes nothing must lie in the log as a whole")
+      assert(comparePoints(agreed, frame.end) === 0, "an append request that changes nothing must be entirely in the log")
       return
     }
     if (agreement.contradicted) this.#cut(agreed, frame, comparePoints(agreed, log.start) < 0)
@@ -115,11 +126,14 @@ export class Follower<D> {
     }
     assert(
       comparePoints(log.end, frame.end) === 0,
-      "after a frame that grows the log, the log must end where the frame does"
+      "after an append, the log must end where the request ends"
     )
   }
 
-  /** See `Batch`. A log may also start inside of a batch (DeleteRecords), which is then taken whole. */
+  /**
+   * Returns whether the batch is a filler that must be skipped; see `Batch`. A batch that spans the log start (after
+   * DeleteRecords) is kept whole.
+   */
   #standsForGap({ baseOffset, endOffset }: Batch<D>, agreedOffset: number, markers: ReadonlyArray<Marker>): boolean {
     if (baseOffset < agreedOffset && agreedOffset !== this.#seat.log.start.offset) return true
     return markers.some(({ offset }) => baseOffset < offset && offset < endOffset)
@@ -140,43 +154,47 @@ export class Follower<D> {
     takeUntil(endOffset)
   }
 
-  /** Cuts at `to`, or drops the log where nothing before `to` is left of it. Below the high watermark only across an unclean marker (rule 21), or when the records are saved. */
+  /**
+   * Truncates the log at `to`, or resets it if nothing before `to` remains. Truncating below the high watermark is
+   * allowed only across an unclean election (rule 21), or if the records were saved.
+   */
   #cut(to: Point, frame: Frame<D>, whole: boolean): void {
     const { log } = this.#seat
     assert(
       this.#verified === undefined || comparePoints(this.#verified, to) <= 0,
-      "what was verified against a leader must not be cut in its epoch"
+      "records verified against a leader must not be truncated in its epoch"
     )
     const unclean = this.#isSaved || log.markers.missUnclean(frame.uncleanEpoch)
     this.#isSaved = false
     const { highWatermark } = log.watermarks
     if (whole) log.reset(to, unclean, frame.uncleanEpoch >= 0 && frame.uncleanEpoch <= to.epoch, frame.startState)
     else log.truncate(to, unclean && to.offset < highWatermark)
-    // It fell across an unclean election, or rose to where the log begins anew: who keeps a copy must not wait by the old one.
+    // The high watermark fell in an unclean election or rose in a reset. Announce it, so that no cached copy keeps the
+    // old value.
     const { highWatermark: offset } = log.watermarks
     if (offset !== highWatermark) this.#seat.event({ _tag: "HighWatermark", offset })
   }
 
-  /** Rule 3: never beyond the end of the prefix that this very frame has verified. */
+  /** Advances the high watermark, but never beyond the prefix that this request has verified (rule 3). */
   #commit(frame: Frame<D>): void {
     const offset = Math.min(frame.highWatermark, frame.end.offset)
     const { log } = this.#seat
     if (log.committed(offset)) this.#seat.event({ _tag: "HighWatermark", offset })
-    // What the leader has deleted goes here too, or it would be back when this replica leads.
+    // Delete the records that the leader has deleted, or they would reappear if this replica became the leader.
     const moved = log.startAt(Math.min(frame.logStartOffset, log.watermarks.highWatermark))
     if (moved !== undefined) this.#answersAfter = moved
   }
 
-  /** Rule 1: answers with the verified prefix that is durable, never with the log end. */
+  /** Acknowledges the verified prefix that is durable, never the log end (rule 1). */
   #acknowledge(partly: boolean): void {
     const { log } = this.#seat
     const { writes } = log
-    assert(this.#verified !== undefined && this.#owed !== undefined, "an answer must follow an accepted frame")
+    assert(this.#verified !== undefined && this.#owed !== undefined, "an acknowledgement must follow an accepted request")
     if (writes.durableSequence < this.#answersAfter) return
     const verified = minPoint(this.#verified, writes.durablePosition)
     const whole = comparePoints(verified, this.#owed) >= 0
     if (!whole && !(partly && comparePoints(verified, this.#acknowledged) > 0)) return
-    assert(comparePoints(verified, this.#acknowledged) >= 0, "an answer must not take back an earlier one")
+    assert(comparePoints(verified, this.#acknowledged) >= 0, "an acknowledgement must not be lower than an earlier one")
     this.#acknowledged = verified
     if (whole) this.#owed = undefined
     const { highWatermark } = log.watermarks

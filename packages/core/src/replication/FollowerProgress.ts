@@ -1,12 +1,14 @@
 /**
- * What a leader knows of one follower in its epoch, and what is on the way to it: a cursor into the log, never a copy of it.
+ * The leader's view of one follower in the current epoch, including the requests in flight. It is a cursor into the log
+ * and holds no records. There are two modes:
  *
- * - *probe*: the common place is not known (or not any more). One frame at a time, without records, from `next`; the answer is
- *   an acknowledgement or a hint that retires an epoch (rule 8).
- * - *replicate*: pipelined from `next`, bounded by bytes and frames (dissertation 10.2.1). `next` runs ahead of `match`.
+ * - *probe*: the match position is unknown. One request without records is sent at a time, at `next`. The response is
+ *   either an acknowledgement or a hint that skips an epoch (rule 8).
+ * - *replicate*: requests are pipelined from `next`, bounded by bytes and count (Raft dissertation 10.2.1). `next` runs
+ *   ahead of `match`.
  *
- * Invariant: `match` <= `next` in replicate; in probe `next` is the place that is asked for. `match` never falls,
- * but for a replica that shows that it begins anew: to count less is always safe.
+ * Invariant: `match` <= `next` in replicate mode. `match` never decreases, unless the replica shows that it has
+ * restarted from an empty log. Lowering it is always safe.
  */
 import { assert } from "../base/Assert.ts"
 import type { ReplicaOptions } from "./Assignment.ts"
@@ -15,54 +17,63 @@ import { comparePoints, maxPoint, NOWHERE, type Point } from "./Point.ts"
 
 type Watermarks = { readonly highWatermark: number; readonly logStartOffset: number }
 
-/** A peer that never answers (a wiped directory) is asked ever more seldom: the interval doubles so many times. */
+/**
+ * How many times the retry interval doubles for a peer that never responds, such as a replica whose directory was
+ * wiped.
+ */
 const DOUBLINGS_MAX = 3
 
 interface InflightFrame {
   readonly end: Point
   readonly bytes: number
-  /** What the follower's high watermark is at least once it has this frame (rule 3). */
+  /** The follower's minimum high watermark once it has this request (rule 3). */
   readonly highWatermark: number
-  /** The same of its log start. */
+  /** The follower's minimum log start offset once it has this request. */
   readonly logStart: number
 }
 
 export class FollowerProgress {
   readonly replica: ReplicaId
-  /** The `configVersion` it began in. Answers of another one are those of a former life of this replica. */
+  /**
+   * The `configVersion` in which this session started. Responses with another session come from an earlier assignment
+   * of the replica.
+   */
   readonly session: number
   /**
-   * Where the leader's log ended when it began to deal with this life of the replica. Before a learner holds that much, others may have
-   * forgotten tombstones that it lacks (`Frame.heldByAll`).
+   * The leader's log end offset when this session started. Until a learner reaches it, other replicas may have
+   * compacted away tombstones that the learner lacks (`Frame.heldByAll`).
    */
   readonly begunAt: number
-  /** A voter of the partition; a learner gets the log and counts for nothing. */
+  /** Whether the replica is a voter. A learner receives the log but counts toward no quorum. */
   counted: boolean
   mode: "probe" | "replicate" = "probe"
-  /** Verified against this leader in its epoch, and durable there (rule 1). */
+  /** The position that is verified against this leader in its epoch, and durable on the follower (rule 1). */
   match: Point | undefined
   next: Point
   inflightBytes = 0
   readonly inflight: Array<InflightFrame> = []
-  /** What the follower has said of its high watermark: what was merely sent may be lost. */
+  /** The high watermark that the follower has acknowledged. A value that was only sent may have been lost. */
   highWatermarkHeld = -1
-  /** The same of its log start, durable there. */
+  /** The durable log start offset that the follower has acknowledged. */
   logStartHeld = -1
-  /** `Sendable` was emitted and nobody has planned since. */
+  /** Whether `Sendable` was emitted and no send has been planned since. */
   sendable = false
-  /** The follower asked to wait: no probe before `retryAtMs`. */
+  /** Whether the follower has asked the leader to wait. No probe is sent before `retryAtMs`. */
   paused = false
   retryAtMs = Number.POSITIVE_INFINITY
   inSync: boolean
-  /** A learner that was reported as close enough. */
+  /** Whether this learner was reported as caught up. */
   caughtUp = false
-  /** When it last held everything that there was (Kafka's definition: at its last answer but one, or now). */
+  /**
+   * When the follower last had the leader's whole log. As in Kafka, this is either now or the time of an earlier
+   * response.
+   */
   lastCaughtUpMs: number
   lastHeardMs: number
   #lookedMs: number
   #sentAtMs = Number.NEGATIVE_INFINITY
   #unanswered = 0
-  /** `match` at the last refusal of what was sent behind it. */
+  /** The value of `match` when the follower last rejected data sent after it. */
   #refusedAt: Point | undefined
   #lookedFor: number
 
@@ -79,7 +90,7 @@ export class FollowerProgress {
     this.#lookedFor = next.offset
   }
 
-  /** Whether a frame may leave now, and there is a reason for one. */
+  /** Returns whether there is something to send and a request may be sent now. */
   hasWork(nowMs: number, logEnd: Point, log: Watermarks, options: ReplicaOptions): boolean {
     if (this.paused) return false
     if (this.mode === "probe") return this.inflight.length === 0
@@ -90,8 +101,8 @@ export class FollowerProgress {
   }
 
   /**
-   * When a follower to whom nothing else is sent hears of the log start and the high watermark by a frame of its own; infinity when
-   * it has them. The high watermark waits a while: where records follow it rides along, and a frame more for each of them would
+   * Returns when an idle follower should get a request just to update its log start and high watermark, or Infinity if
+   * it has both. The high watermark is delayed so that the next append can carry it. An extra request per append would
    * double the work of all replicas.
    */
   tellAtMs({ highWatermark, logStartOffset }: Watermarks, options: ReplicaOptions): number {
@@ -103,9 +114,9 @@ export class FollowerProgress {
   }
 
   sent(nowMs: number, end: Point, bytes: number, log: Watermarks, options: ReplicaOptions): void {
-    assert(comparePoints(end, this.next) >= 0, "a frame must not end before it begins")
-    assert(this.inflight.length < options.inflightFramesMax, "frames on the way must be bounded")
-    assert(this.mode === "replicate" || this.inflight.length === 0, "one probe must be on the way at a time (rule 8)")
+    assert(comparePoints(end, this.next) >= 0, "an append request must not end before it starts")
+    assert(this.inflight.length < options.inflightFramesMax, "the number of in-flight requests must be bounded")
+    assert(this.mode === "replicate" || this.inflight.length === 0, "only one probe may be in flight at a time (rule 8)")
     this.#sentAtMs = nowMs
     if (this.inflight.length === 0) this.retryAtMs = nowMs + options.retryMs * 2 ** this.#unanswered
     const highWatermark = Math.min(log.highWatermark, end.offset)
@@ -116,7 +127,7 @@ export class FollowerProgress {
 
   acknowledged(nowMs: number, message: Acknowledgement, options: ReplicaOptions): void {
     const { verified } = message
-    // The newest word, not the greatest: a process that restarted may have lost it.
+    // Use the latest value, not the maximum, because a follower that restarted may have lost it.
     this.highWatermarkHeld = message.highWatermark
     this.logStartHeld = message.logStartOffset
     const news = this.match === undefined || comparePoints(verified, this.match) > 0
@@ -124,7 +135,7 @@ export class FollowerProgress {
     while (this.inflight.length > 0 && this.#has(this.inflight[0]!, this.match)) {
       this.inflightBytes -= this.inflight.shift()!.bytes
     }
-    assert(this.inflightBytes >= 0, "bytes on the way must not be negative")
+    assert(this.inflightBytes >= 0, "in-flight bytes must not be negative")
     if (this.mode === "probe" && comparePoints(this.match, this.next) >= 0) {
       this.#forget()
       this.mode = "replicate"
@@ -142,22 +153,22 @@ export class FollowerProgress {
     return comparePoints(frame.end, match) <= 0
   }
 
-  /** The follower does not hold the place that was asked for: ask for an earlier one. */
+  /** Probes at an earlier position, because the follower does not have the previous one. */
   probeFrom(next: Point): void {
     this.#forget()
     this.mode = "probe"
     this.next = next
   }
 
-  /** Nothing came in time. */
+  /** Probes again after a timeout, with backoff. */
   retry(): void {
     this.probeAgain()
     this.#unanswered = Math.min(this.#unanswered + 1, DOUBLINGS_MAX)
   }
 
   /**
-   * What was sent behind `match` did not arrive or does not fit. Once that is a lost frame; when it comes to the same place again,
-   * asking without a pause helps nobody.
+   * Handles a mismatch for data sent after `match`. The first is probably a lost request, so probe immediately. If it
+   * repeats at the same position, pause before retrying.
    */
   refused(nowMs: number, options: ReplicaOptions): void {
     const match = this.match ?? NOWHERE
@@ -167,7 +178,7 @@ export class FollowerProgress {
     else this.probeAgain()
   }
 
-  /** See `Frame.acknowledged`. */
+  /** Returns whether the request is a probe at exactly `match`; see `Frame.acknowledged`. */
   asksForMatch({ previous, end }: { readonly previous: Point; readonly end: Point }): boolean {
     if (this.mode !== "probe" || this.match === undefined) return false
     return comparePoints(previous, this.match) === 0 && comparePoints(previous, end) === 0
@@ -180,29 +191,30 @@ export class FollowerProgress {
     this.caughtUp = false
   }
 
-  /** Frames or answers were lost: begin again at the last verified place. */
+  /** Restarts from the last verified position, because requests or responses were lost. */
   probeAgain(): void {
     this.highWatermarkHeld = -1
     this.logStartHeld = -1
     this.probeFrom(this.match ?? this.next)
   }
 
-  /** `NotYet`: leave it alone for a while. */
+  /** Pauses sending until `untilMs`, as after a `NotYet`. */
   pause(untilMs: number): void {
     this.probeAgain()
     this.paused = true
     this.retryAtMs = untilMs
   }
 
-  /** The follower answered, whatever it said. */
+  /** Records a response of any kind. */
   answered(nowMs: number): void {
     this.lastHeardMs = nowMs
     this.#unanswered = 0
   }
 
   /**
-   * Keeps the time at which the follower was last caught up. `logEnd`: the leader's log end now. While more is always on the way it never
-   * holds everything: what counts is when there was no more than it holds now.
+   * Updates the time at which the follower was last caught up. `logEnd` is the leader's current log end offset. Under
+   * steady load a follower never has the whole log, so this uses the last time at which the leader's log was no longer
+   * than the follower's is now.
    */
   heard(nowMs: number, holdsMarker: boolean, logEnd: number): void {
     const offset = this.match?.offset ?? -1

@@ -1,8 +1,9 @@
 /**
- * What the replicas of one partition say to each other, and a controller to them. Plain data. Everything names the topic's id
- * (never its name) and the directory of the replica that speaks: a wiped disk under an old node id is another replica.
+ * The messages between the replicas of a partition, as plain data. Every message identifies the topic by id (never by
+ * name), and the replica by node and directory, because a wiped disk under an old node id is a different replica.
  *
- * `D` is whatever carries a record batch: a slice of received memory in the broker, a small object in the simulator.
+ * `D` is the type that holds a record batch: a slice of received memory in the broker, or a small object in the
+ * simulator.
  */
 import type { Point } from "./Point.ts"
 
@@ -12,18 +13,22 @@ export interface ReplicaId {
   readonly directoryId: string
 }
 
-/** An entry of zero width: epoch `epoch` begins at `offset`. */
+/** An epoch start record: `epoch` starts at `offset`. It is a log entry that takes up no offset. */
 export interface Marker {
   readonly epoch: number
   readonly offset: number
-  /** Elected without a quorum: only across such a marker may a replica cut below its high watermark (rule 21). */
+  /**
+   * Whether the leader was elected without a quorum. A replica may truncate below its high watermark only across such
+   * an epoch (rule 21).
+   */
   readonly unclean: boolean
 }
 
 /**
- * One record batch, never several in one. Storage may cover compacted offsets by batches without records, and may send them: such a
- * one may reach across places at which another log ends, and across markers. No other batch does, since logs that agree on a place
- * agree on the batches before it; so a follower that meets one there leaves it out, as a gap.
+ * A single record batch. Storage may cover compacted offsets with empty filler batches, and may send them. A filler can
+ * span an epoch start, or the position at which another log ends. No other batch can, because logs that agree on a
+ * position also agree on the batches before it. So a follower skips any batch that spans such a position, and leaves a
+ * gap.
  */
 export interface Batch<D> {
   readonly epoch: number
@@ -41,18 +46,18 @@ interface Envelope {
 }
 
 /**
- * Leader to follower: the log from `previous` to `end`. It holds the markers and batches in between, in log order; without any
- * it is a probe or carries the watermarks only.
- * Offsets that no batch covers were compacted.
+ * Leader to follower: an append request with the log from `previous` to `end`. It holds the epoch starts and batches in
+ * that range, in log order. A request without any is a probe or only updates the watermarks. Offsets that no batch
+ * covers were compacted.
  */
 export interface Frame<D> extends Envelope {
   readonly _tag: "Frame"
-  /** The leader's own epoch. */
+  /** The leader's epoch. */
   readonly epoch: number
   /**
-   * The `configVersion` since which the leader deals with this life of the follower: a replica that was removed and added again
-   * begins with an empty log. A follower whose metadata is older does not take the frame yet, and every answer echoes it: what a
-   * former life acknowledged counts for nothing.
+   * The `configVersion` in which the leader started replicating to this follower. It distinguishes a replica that was
+   * removed and added again, which starts with an empty log. A follower with older metadata does not accept the request
+   * yet. Every response echoes the session, so that acknowledgements from an earlier assignment are ignored.
    */
   readonly session: number
   readonly previous: Point
@@ -60,61 +65,76 @@ export interface Frame<D> extends Envelope {
   readonly markers: ReadonlyArray<Marker>
   readonly batches: ReadonlyArray<Batch<D>>
   readonly logStartOffset: number
-  /** The epoch that is in force at `logStartOffset` in the leader's log: where a follower that is below it begins anew. */
+  /** The epoch at `logStartOffset` in the leader's log. A follower whose log ends before that position resets to it. */
   readonly logStartEpoch: number
   readonly highWatermark: number
   /**
-   * Below it every replica holds the log, those that are being added too: only there may compaction forget a tombstone, or a replica
-   * that was away would keep what it deleted. Rides along: no frame is sent for its sake.
+   * The offset up to which every replica, including learners, has the log. Compaction may remove tombstones only below
+   * it, or a replica that was down would keep the deleted records. No request is sent just to update this value.
    */
   readonly heldByAll: number
-  /** The newest epoch of the leader's log that began with an unclean election, -1 for none: what a follower may cut across (rule 21). */
+  /**
+   * The latest epoch in the leader's log that started with an unclean election, or -1. A follower may truncate
+   * committed records across it (rule 21).
+   */
   readonly uncleanEpoch: number
   /**
-   * What follows from the records before the log start (the state of idempotent producers), encoded by the shell. Only with a frame
-   * that begins at the log start: a follower that begins anew there takes it with it, or it would take the next batch of any
-   * producer for its first (rules 7 and 22).
+   * The encoded producer state for the records before the log start. It is sent only in a request that starts at the
+   * log start. A follower that resets there needs it, or it would treat each producer's next batch as that producer's
+   * first (rules 7 and 22).
    */
   readonly startState: Uint8Array | undefined
-  /** A part of settled segment files, to be placed as files rather than through the write-ahead log. */
+  /**
+   * Whether the data comes from flushed segment files, and should be written directly to files instead of through the
+   * write-ahead log.
+   */
   readonly bulk: boolean
   /**
-   * Of a probe: the receiver acknowledged `previous` in this epoch and session. Only a later epoch can truncate that place, so a counted
-   * replica without it went back in time, however late this frame arrives.
+   * Set on a probe if the receiver has acknowledged `previous` in this epoch and session. Only a later epoch can
+   * truncate that position, so a counted replica that lacks it has lost data, however late this request arrives.
    */
   readonly acknowledged?: true
 }
 
-/** Follower to leader, cumulative; sent when what it says is durable. */
+/** Follower to leader: a cumulative acknowledgement, sent once the state that it reports is durable. */
 export interface Acknowledgement extends Envelope {
   readonly _tag: "Acknowledgement"
   readonly epoch: number
   readonly session: number
-  /** End of the prefix that was checked against this leader in this epoch and is durable: never the local log end. */
+  /**
+   * The end of the prefix that was verified against this leader in this epoch and is durable. Never simply the local
+   * log end.
+   */
   readonly verified: Point
   readonly highWatermark: number
-  /** Durable, as `verified` is. A leader that starts below it follows: what was deleted stays so. */
+  /**
+   * The follower's durable log start offset. A leader with a lower log start adopts it, so that deleted records stay
+   * deleted.
+   */
   readonly logStartOffset: number
 }
 
-/** Follower to leader: `previous` is not in my log. */
+/** Follower to leader: the follower's log does not contain `previous`. */
 export interface Mismatch extends Envelope {
   readonly _tag: "Mismatch"
   readonly epoch: number
   readonly session: number
   readonly previous: Point
-  /** The largest epoch <= `previous.epoch` held here and where it ends; (-1, -1) when there is none. */
+  /** The follower's largest epoch <= `previous.epoch` and that epoch's end offset, or (-1, -1) if there is none. */
   readonly hint: Point
 }
 
-/** Follower to leader: I have promised a newer epoch. The leader steps down and reports it. */
+/** Follower to leader: the follower has promised a newer epoch. The leader steps down and reports it. */
 export interface Refusal extends Envelope {
   readonly _tag: "Refusal"
   readonly epoch: number
   readonly promised: number
 }
 
-/** Follower to leader: the metadata that names this epoch has not come here yet (after a bounded wait). Probe again later. */
+/**
+ * Follower to leader: the metadata for this epoch has not arrived, even after a bounded wait. The leader probes again
+ * later.
+ */
 export interface NotYet extends Envelope {
   readonly _tag: "NotYet"
   readonly epoch: number

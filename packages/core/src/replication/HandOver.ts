@@ -1,7 +1,7 @@
 /**
- * Graceful hand-over (rule 14): a leader under load always has the greatest position, so it parks appends until the target
- * holds everything, and the controller then asks all for a promise. Bounded: after `handOverMs` appends resume, whatever became
- * of it. The election itself is the controller's.
+ * The leader's side of a graceful leadership transfer (rule 14). Under load, the leader is always ahead of its
+ * followers, so it pauses appends until the target has every record. The controller then holds the election. Appends
+ * resume after `handOverMs`, whatever the outcome.
  */
 import type { Seat } from "./Seat.ts"
 
@@ -20,7 +20,7 @@ export class HandOver<D> {
   get parked(): boolean {
     return this.#target !== undefined
   }
-  /** The node that appends wait for; undefined when none, or when it was reported as ready. */
+  /** The node that appends are paused for, or undefined if there is none or it was already reported as ready. */
   get target(): number | undefined {
     return this.#ready ? undefined : this.#target
   }

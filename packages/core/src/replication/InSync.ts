@@ -1,10 +1,11 @@
 /**
- * The in-sync set of a leader: counted followers that held everything there was within `lagTimeMaxMs` (Kafka's definition), and
- * the leader. It informs clients, `min.insync.replicas` before an append, and tie-breaks; never the safety of a commit. Learners
- * are never in it.
+ * A leader's in-sync set: the leader itself, and the counted followers that had the whole log at some time within
+ * `lagTimeMaxMs` (Kafka's definition). Learners are never in it. The set is used for clients, for the
+ * `min.insync.replicas` check before an append, and to break ties in elections. The safety of a commit never depends on
+ * it.
  *
- * An epoch begins with the set that the image has (in epoch 0 all replicas of the creation: the log is empty). Who does not hold
- * everything within `lagTimeMaxMs` from there leaves it.
+ * An epoch starts with the set from the image. In epoch 0 that is all initial replicas, because the log is empty. A
+ * follower that does not catch up within `lagTimeMaxMs` leaves the set.
  */
 import type { Assignment } from "./Assignment.ts"
 import type { FollowerProgress } from "./FollowerProgress.ts"
@@ -16,14 +17,16 @@ export class InSyncSet<D> {
   readonly #seat: Seat<D>
   readonly #epoch: number
   readonly #known: boolean
-  /** In the order of the assignment. Made anew only when it may have changed: it is asked for at each append with acks=all. */
+  /**
+   * The members in assignment order. Rebuilt only when they may have changed, because every acks=all append reads them.
+   */
   #members: ReadonlyArray<number> = []
   #stale = true
   #reported: ReadonlyArray<number> | undefined
-  /** The set is reported by then even if nothing has changed: the controller's may be older than the epoch. */
+  /** When to report the set even if it has not changed, because the controller's copy may predate this epoch. */
   #reportAtMs: number
 
-  /** `known`: the first set is the image's own, and needs no report. */
+  /** `known`: whether the initial set came from the image, so that it needs no report. */
   constructor(nowMs: number, seat: Seat<D>, epoch: number, known: boolean) {
     this.#seat = seat
     this.#epoch = epoch
@@ -35,12 +38,15 @@ export class InSyncSet<D> {
     return this.#members
   }
 
-  /** Other replicas are counted now. */
+  /** Handles a change of the counted replicas. */
   assigned(): void {
     this.#stale = true
   }
 
-  /** The follower's node was fenced or has restarted. It gets no grace period: if it lacks records, it has to catch up first. */
+  /**
+   * Handles a follower whose node was fenced or has restarted. It gets no grace period: if it lacks records, it must
+   * catch up before it is in sync.
+   */
   returned(nowMs: number, assignment: Assignment, followers: Followers, follower: FollowerProgress): void {
     if (this.#leavesAt(follower, this.#seat.log.end.offset) === Number.POSITIVE_INFINITY) return
     follower.inSync = false
@@ -48,7 +54,10 @@ export class InSyncSet<D> {
     this.tick(nowMs, assignment, followers, this.#seat.log.end.offset)
   }
 
-  /** Followers that have caught up join; who falls behind leaves by `tick`. `offsetOf`: -1 when the marker is not held. */
+  /**
+   * Adds the followers that have caught up; `tick` removes those that lag. `offsetOf` returns -1 for a follower without
+   * the epoch start record.
+   */
   update(
     nowMs: number,
     assignment: Assignment,
@@ -66,7 +75,7 @@ export class InSyncSet<D> {
     if (!this.#stale) return
     this.#recount(assignment, followers)
     if (this.#reported === undefined && this.#known) this.#reported = this.#members
-    // Nothing to tell before somebody has answered.
+    // There is nothing to report until a follower has responded.
     if (this.#reported === undefined && this.#members.length === 1 && assignment.counted.length > 1) return
     this.#report(assignment)
   }
@@ -109,7 +118,7 @@ export class InSyncSet<D> {
     if (isr === this.#reported || isr.join() === this.#reported?.join()) return
     this.#reported = isr
     this.#reportAtMs = Number.POSITIVE_INFINITY
-    // Rule 30: a report names the version that it speaks of.
+    // Rule 30: a report includes the config version that it applies to.
     const { configVersion } = assignment
     this.#seat.event({ _tag: "InSync", epoch: this.#epoch, configVersion, isr })
   }

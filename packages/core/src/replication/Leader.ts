@@ -1,9 +1,9 @@
 /**
- * The leader of one partition in one epoch: appends, sends to followers and learners, counts their answers, moves the high
- * watermark, and tells the controller about the sets.
+ * The leader of one partition in one epoch. It appends records, sends them to followers and learners, counts
+ * acknowledgements, advances the high watermark, and reports the state of its replica set to the controller.
  *
- * It never decides who leads. Owned by `Replica`, made when an epoch begins and dropped when it ends: nothing that was learned
- * in one epoch counts in another (rule 1).
+ * It never decides which replica leads. `Replica` creates it when an epoch starts and drops it when the epoch ends, so
+ * nothing learned in one epoch counts in another (rule 1).
  */
 import { assert } from "../base/Assert.ts"
 import type { Assignment } from "./Assignment.ts"
@@ -29,29 +29,32 @@ import type { SendPlan } from "./SendPlan.ts"
 
 export class Leader<D> {
   readonly epoch: number
-  /** Where this epoch begins in the log. */
+  /** The offset at which this epoch starts. */
   readonly markerOffset: number
   readonly #seat: Seat<D>
-  /** In the order of the assignment: counted ones, then learners. Its own replica is not among them. */
+  /** The other replicas in assignment order: counted replicas, then learners. */
   #followers: ReadonlyArray<FollowerProgress> = []
-  /** One entry a counted replica; undefined: its own. */
+  /** One entry per counted replica. The leader's own entry is undefined. */
   #counted: ReadonlyArray<FollowerProgress | undefined> = []
-  /** Used again for each look at them. */
+  /** A scratch array for quorum calculations. */
   readonly #offsets: Array<number> = []
   #assignment: Assignment
   #epochCommitted: boolean
-  /** Log end when `#assignment.configVersion` was applied: what a majority of that version must hold (rule 17). */
+  /**
+   * The log end offset when `#assignment.configVersion` was applied. A majority of that version must reach it to
+   * confirm the version (rule 17).
+   */
   #confirmTarget: number
   #confirmed = false
-  /** The greatest log start that a follower has told of: what an earlier leader deleted. */
+  /** The highest log start offset reported by a follower, which reflects deletions by earlier leaders. */
   #startHeard = 0
-  /** Told as `LogStart`. */
+  /** The last offset emitted in a `LogStart` event. */
   #heldStart = -1
   readonly #inSync: InSyncSet<D>
   readonly #watch: QuorumWatch<D>
   readonly #handOver: HandOver<D>
 
-  /** The replica has checked that it may lead (rules 9 and 19). */
+  /** The caller has checked that this replica may lead (rules 9 and 19). */
   constructor(nowMs: number, seat: Seat<D>, assignment: Assignment) {
     const { log } = seat
     const { epoch } = assignment
@@ -61,10 +64,11 @@ export class Leader<D> {
     const before = log.end
     this.markerOffset = epoch === 0 ? 0 : before.offset
     if (log.promised < epoch) log.promise(epoch, false)
-    // Epoch 0 is the election of CreateTopic: its marker is the beginning of every log and needs no round.
+    // CreateTopic is the election for epoch 0. Every log starts with that epoch, so its start record need not be
+    // replicated.
     assert(
       epoch === 0 ? before.epoch === 0 : before.epoch < epoch,
-      "a leader must begin an epoch that its log does not hold"
+      "a leader must start an epoch that is not in its log yet"
     )
     if (epoch > 0) log.appendMarker({ epoch, offset: before.offset, unclean: assignment.unclean })
     this.#epochCommitted = epoch === 0
@@ -94,7 +98,7 @@ export class Leader<D> {
   get heldStart(): number {
     return this.#heldStart
   }
-  /** See `Frame.heldByAll`. It falls when a replica is added. */
+  /** See `Frame.heldByAll`. It decreases when a replica is added. */
   get heldByAll(): number {
     let offset = this.#seat.log.watermarks.highWatermark
     for (const follower of this.#followers) offset = Math.min(offset, Math.max(0, this.#offsetOf(follower)))
@@ -109,12 +113,17 @@ export class Leader<D> {
   get inflightCount(): number {
     return this.#followers.reduce((sum, follower) => sum + follower.inflight.length, 0)
   }
-  /** Fewer replicas are counted than `minInSync` asks for: what commits is not what acks=all promises. */
+  /**
+   * Whether there are fewer counted replicas than `minInSync`, so that a commit does not meet the acks=all guarantee.
+   */
   get lacksReplicas(): boolean {
     return this.#assignment.counted.length < this.#assignment.minInSync
   }
 
-  /** One on a fenced node is not in sync, though it has not been behind for `lagTimeMaxMs` yet. */
+  /**
+   * Returns whether fewer than `minInSync` replicas are in sync. A replica on a fenced node does not count, even if it
+   * has lagged for less than `lagTimeMaxMs`.
+   */
   lacksInSync(fenced: ReadonlySet<number> | undefined): boolean {
     const { isr } = this
     let there = isr.length
@@ -125,8 +134,8 @@ export class Leader<D> {
   }
 
   /**
-   * Whom frames to `node` are for. A node whose disk was replaced may stand here twice until the old replica is removed (rule 18):
-   * the newer directory comes later in the assignment, and the old one is not there to answer.
+   * Returns the follower on `node`. After a disk replacement, a node may be listed twice until its old replica is
+   * removed (rule 18). The newer directory comes later in the assignment, and is the only one that can respond.
    */
   progress(node: number): FollowerProgress | undefined {
     for (let i = this.#followers.length - 1; i >= 0; i--) {
@@ -135,7 +144,10 @@ export class Leader<D> {
     return undefined
   }
 
-  /** The same epoch, another set, another version or another `minInSync`: recomputed at once (rule 6). */
+  /**
+   * Applies a new replica set, config version or `minInSync` within the same epoch, and recomputes the high watermark
+   * immediately (rule 6).
+   */
   assign(nowMs: number, assignment: Assignment): void {
     assert(assignment.epoch === this.epoch, "a leader must lead in one epoch only")
     if (assignment.configVersion > this.#assignment.configVersion) {
@@ -149,11 +161,11 @@ export class Leader<D> {
     this.#wakeAll(nowMs)
   }
 
-  /** Takes `count` offsets at the log end. Returns the write's sequence. */
+  /** Reserves `count` offsets at the log end. Returns the write's sequence number. */
   append(nowMs: number, count: number): number {
     const { log } = this.#seat
     assert(log.promised === this.epoch, "an append must be made in an epoch at or above the promise (rule 9)")
-    assert(!this.parked, "an append must not be made while appends are parked")
+    assert(!this.parked, "an append must not be made while appends are paused")
     const before = log.end.offset
     for (const follower of this.#followers) if (this.#offsetOf(follower) >= before) follower.lastCaughtUpMs = nowMs
     const sequence = log.appendOwn(count)
@@ -162,12 +174,12 @@ export class Leader<D> {
     return sequence
   }
 
-  /** Records at the beginning are gone: everybody is told. */
+  /** Notifies the followers that the log start offset has advanced. */
   started(nowMs: number): void {
     this.#wakeAll(nowMs)
   }
 
-  /** More of the own log became durable: the leader's own match is its durable position. */
+  /** Handles newly durable local writes. The leader counts toward the quorum with its durable position. */
   durable(nowMs: number): void {
     this.#advance(nowMs)
     this.#wakeAll(nowMs)
@@ -180,7 +192,7 @@ export class Leader<D> {
     const { verified } = message
     assert(
       verified.offset <= log.watermarks.logStartOffset || log.contains(verified),
-      "what was verified against this leader must be in its log"
+      "a position verified against this leader must be in its log"
     )
     follower.acknowledged(nowMs, message, this.#seat.options)
     this.#startHeard = Math.max(this.#startHeard, message.logStartOffset)
@@ -193,9 +205,10 @@ export class Leader<D> {
     const follower = this.#answering(nowMs, message)
     if (follower === undefined) return
     if (follower.match !== undefined && comparePoints(message.previous, follower.match) <= 0) {
-      // An answer to an earlier question: since then the place was verified.
+      // Ignore a response to an earlier request. The position has been verified since.
       if (follower.mode !== "probe" || comparePoints(message.previous, follower.next) !== 0) return
-      // It was removed, dropped its log, was added again, and knows so before this leader does: its match is gone.
+      // The replica was removed and added again with an empty log, and learned of it before this leader did. Its match
+      // is no longer valid.
       follower.forgetMatch()
     }
     if (follower.mode === "replicate") follower.refused(nowMs, this.#seat.options)
@@ -225,7 +238,7 @@ export class Leader<D> {
     if (follower !== undefined) this.#inSync.returned(nowMs, this.#assignment, this.#followers, follower)
   }
 
-  /** A refusal counts from those only whom this leader sends to. */
+  /** Returns whether the replica is one of this leader's followers. Rejections from any other replica are ignored. */
   knows(replica: ReplicaId): boolean {
     return this.#followerOf(replica) !== undefined
   }
@@ -256,7 +269,7 @@ export class Leader<D> {
     }
   }
 
-  /** Undefined: the plan is older than what has happened since. */
+  /** Builds the request for a plan. Returns undefined if the plan is out of date. */
   confirmSend(
     nowMs: number,
     plan: SendPlan,
@@ -270,8 +283,8 @@ export class Leader<D> {
     if (follower === undefined || plan.epoch !== this.epoch) return undefined
     if (!follower.hasWork(nowMs, log.end, log.watermarks, options)) return undefined
     if (comparePoints(plan.previous, this.#sendableFrom(follower.next)) !== 0) return undefined
-    assert(endOffset >= plan.from && endOffset <= plan.limit, "a frame must end inside of its plan")
-    // The log start has passed the cursor: ask at the start, where a follower that is below it begins anew (rule 7).
+    assert(endOffset >= plan.from && endOffset <= plan.limit, "an append request must end within its plan")
+    // The log start has passed the cursor. Probe at the log start, where a follower with a shorter log resets (rule 7).
     if (comparePoints(plan.previous, follower.next) !== 0) follower.probeFrom(plan.previous)
     const { markers: planned } = plan
     const markers = planned.length === 0 ? planned : planned.filter((marker) => marker.offset <= endOffset)
@@ -331,11 +344,14 @@ export class Leader<D> {
     return deadline
   }
 
-  /** Rule 1: an answer counts if it is of this epoch and from the directory that the assignment names. */
+  /**
+   * Records a response and returns its follower. A response counts only if it is for this epoch and from the assigned
+   * directory (rule 1).
+   */
   #answering(nowMs: number, message: Acknowledgement | Mismatch | NotYet): FollowerProgress | undefined {
     if (message.epoch !== this.epoch) return undefined
     const follower = this.#followerOf(message.from)
-    // An answer of a former session is of a former life of the replica, whose log is gone.
+    // A response with an earlier session comes from an earlier assignment of the replica, whose log is gone.
     if (follower === undefined || message.session !== follower.session) return undefined
     follower.answered(nowMs)
     return follower
@@ -345,7 +361,7 @@ export class Leader<D> {
     return this.#followers.find((follower) => sameReplica(follower.replica, replica))
   }
 
-  /** Rule 1: how far a follower holds the log, if it holds this epoch's marker. */
+  /** Returns how much of the log a follower holds, or `NOT_HELD` if it lacks this epoch's start record (rule 1). */
   readonly #offsetOf = (follower: FollowerProgress): number => {
     const { match } = follower
     return match !== undefined && match.epoch === this.epoch ? match.offset : NOT_HELD
@@ -365,7 +381,7 @@ export class Leader<D> {
     return heldJointly(held, [...next.map(this.#offsetOf), ...(pending === this.#seat.self.node ? [] : [own])])
   }
 
-  /** Moves everything that depends on who holds what. HW = max(old, new): never back (rule 6). */
+  /** Updates all state that depends on the replicas' positions. The high watermark never decreases (rule 6). */
   #advance(nowMs: number): void {
     const { log } = this.#seat
     const held = this.#held()
@@ -378,12 +394,13 @@ export class Leader<D> {
       this.#epochCommitted = true
       assert(
         log.watermarks.highWatermark >= this.markerOffset,
-        "with its marker everything before an epoch must be committed"
+        "everything before an epoch must be committed with its epoch start record"
       )
       this.#seat.event({ _tag: "EpochCommitted", epoch: this.epoch })
     }
     this.#confirm(held)
-    // A version waits for its quorum like a record: what an earlier set committed may be all that there is.
+    // An unconfirmed version needs a quorum just as a record does, even if an earlier replica set committed the whole
+    // log.
     const settled = this.#confirmed && log.watermarks.highWatermark === log.end.offset
     if (settled) this.#watch.settled()
     else this.#watch.uncommitted(nowMs)
@@ -394,12 +411,12 @@ export class Leader<D> {
   }
 
   /**
-   * What a majority has deleted stays deleted: the majority that commits this epoch's marker has told of it before. Only what is
-   * committed here can be gone.
+   * Adopts the followers' log start offset, up to the high watermark, so that records deleted on a majority stay
+   * deleted. The majority that commits this epoch's start record has reported its log start by then.
    */
   #startWithAll(): void {
     const { log } = this.#seat
-    // Nobody has told of more than is known to be held.
+    // Nothing to do: a majority has this log start, and no follower has reported a higher one.
     if (this.#heldStart === log.watermarks.logStartOffset && this.#startHeard <= this.#heldStart) return
     log.startAt(Math.min(this.#startHeard, log.watermarks.highWatermark))
     for (let i = 0; i < this.#counted.length; i++) {
@@ -412,8 +429,9 @@ export class Leader<D> {
   }
 
   /**
-   * Rule 17: safe under its own quorum once a majority of *this* version holds the marker and all that the log held when the
-   * version came. A majority, not Q: elections need a majority, and with Q a set below `minInSync` could never be repaired.
+   * Confirms the config version once a majority of *this* version has the epoch start record and everything that the
+   * log held when the version was applied (rule 17). A majority is used instead of Q because elections need only a
+   * majority, and with Q a set smaller than `minInSync` could never be repaired.
    */
   #confirm(held: Held): void {
     if (this.#confirmed || !this.#epochCommitted || held.byMajority < this.#confirmTarget) return
@@ -428,7 +446,8 @@ export class Leader<D> {
     for (const follower of this.#followers) {
       if (follower.counted) continue
       const offset = this.#offsetOf(follower)
-      // Under load it is always behind by what is on the way, which says how long that takes and nothing else.
+      // Under load a learner always lags by the data in flight, which only reflects latency, so a short lag in time
+      // also counts.
       const isClose = end - offset <= caughtUpOffsets || nowMs - follower.lastCaughtUpMs <= caughtUpMs
       const close = offset >= follower.begunAt && isClose
       if (close && !follower.caughtUp) {
@@ -448,8 +467,9 @@ export class Leader<D> {
   }
 
   /**
-   * The cursor, or the log start where the cursor's place is gone. Also where it is gone by its epoch only: which empty epochs
-   * lay between there and the start is forgotten, and a follower may hold them.
+   * Returns the cursor, or the log start if the cursor's position was deleted. That includes a position whose offset
+   * remains but whose epoch is gone: the leader has forgotten the empty epochs before its log start, but a follower may
+   * still have them.
    */
   #sendableFrom(next: Point): Point {
     const { log } = this.#seat
@@ -477,14 +497,15 @@ export class Leader<D> {
           old !== undefined && isSameLife(old, votes, versions)
             ? old
             : new FollowerProgress(replica, configVersion, votes, next, votes && inSync.includes(replica.node), nowMs)
-        // Reported again under each version: the controller asks for (epoch, configVersion).
+        // Reset this so that it is reported again, because the controller needs a report for each (epoch,
+        // configVersion).
         follower.caughtUp = false
         follower.counted = votes
         return follower
       })
     this.#counted = counted.map((replica) => {
       const follower = this.#followerOf(replica)
-      assert(sameReplica(replica, self) || follower?.counted === true, "every counted replica must have a progress")
+      assert(sameReplica(replica, self) || follower?.counted === true, "every counted replica must have a progress entry")
       return follower
     })
     this.#offsets.length = counted.length
@@ -505,8 +526,9 @@ export class Leader<D> {
 const allOf = ({ counted }: Assignment): ReadonlyArray<number> => counted.map(({ node }) => node)
 
 /**
- * Whether a follower cannot have been removed and added again in `versions` versions. Each removal of a counted replica, each
- * addition and each promotion of a learner is a version of its own, so one version does not hide two of them.
+ * Returns whether it is certain that a follower was not removed and added again within the last `versions` versions.
+ * Each removal of a counted replica, each addition and each promotion takes its own version, so a single version cannot
+ * hide two of them.
  */
 const isSameLife = (follower: FollowerProgress, votes: boolean, versions: number): boolean =>
   versions === 0 ? follower.counted === votes : versions === 1 && votes

@@ -1,9 +1,11 @@
 /**
- * The markers that a replica's log holds, as the protocol asks for them: which places are in the log, where an epoch ends, and
- * which epochs began uncleanly. Never empty: a log begins with the epoch that is in force at its start.
+ * The epoch start records in a replica's log, with the queries that replication needs: which positions the log
+ * contains, where an epoch ends, and which epochs started with an unclean election. The list is never empty, because it
+ * always has the epoch at the log start.
  *
- * The order and the bound are `LeaderEpochs`'. Where markers are dropped from the front (the log start moved, or there were too
- * many) the first that is left is unclean if one of them was: "an unclean election lies at or before this place".
+ * `LeaderEpochs` keeps the records ordered and bounded. Old records are dropped when the log start advances or there
+ * are too many. If a dropped record was unclean, the first remaining record inherits the flag, which then means "an
+ * unclean election happened at or before this position".
  */
 import { assert } from "../base/Assert.ts"
 import { LeaderEpochs } from "../log/LeaderEpochs.ts"
@@ -15,11 +17,11 @@ const NONE: ReadonlyArray<number> = []
 
 export class Markers {
   #epochs = new LeaderEpochs()
-  /** Rising. A part of the known epochs. */
+  /** The known epochs that started uncleanly, in ascending order. */
   #unclean: ReadonlyArray<number> = NONE
 
   constructor(markers: ReadonlyArray<Marker>) {
-    assert(markers.length > 0, "a log must hold the marker that is in force at its start")
+    assert(markers.length > 0, "a log must have the epoch start record for its log start")
     for (const marker of markers) this.append(marker)
   }
 
@@ -29,7 +31,7 @@ export class Markers {
   get latestEpoch(): number {
     return this.#epochs.latestEpoch
   }
-  /** The newest epoch that began uncleanly, -1 for none. */
+  /** The latest epoch that started uncleanly, or -1 if there is none. */
   get uncleanEpoch(): number {
     return this.#unclean.at(-1) ?? -1
   }
@@ -53,13 +55,13 @@ export class Markers {
     return this.#epochs.contains(point.epoch, point.offset, logEndOffset)
   }
 
-  /** The first marker of an epoch > `epoch`. */
+  /** Returns the start record of the first epoch after `epoch`. */
   after(epoch: number): Marker | undefined {
     const next = this.#epochs.firstAfter(epoch)
     return next < 0 ? undefined : this.#marker(next)
   }
 
-  /** Markers of epochs > `epoch` that begin at or before `endOffset`, in log order. */
+  /** Returns the start records of the epochs after `epoch` that start at or before `endOffset`, in log order. */
   between(epoch: number, endOffset: number): Array<Marker> {
     const markers: Array<Marker> = []
     for (let marker = this.after(epoch); marker !== undefined && marker.offset <= endOffset; ) {
@@ -74,8 +76,8 @@ export class Markers {
   }
 
   /**
-   * Whether a log whose newest unclean epoch is `uncleanEpoch` has an unclean election that this log does not know: only then
-   * may this log be cut below its high watermark (rule 21).
+   * Returns whether another log, whose latest unclean epoch is `uncleanEpoch`, has an unclean election that this log
+   * lacks. Only then may this log be truncated below its high watermark (rule 21).
    */
   missUnclean(uncleanEpoch: number): boolean {
     if (uncleanEpoch < 0 || this.has(uncleanEpoch)) return false
@@ -86,7 +88,7 @@ export class Markers {
   append(marker: Marker): void {
     const first = this.#epochs.firstEpoch
     const added = this.#epochs.assign(marker.epoch, marker.offset)
-    assert(added, "a marker must be of a newer epoch than the log's")
+    assert(added, "an epoch start record must have a newer epoch than the log")
     if (marker.unclean) this.#unclean = [...this.#unclean, marker.epoch]
     if (this.#epochs.firstEpoch !== first) this.#carryUnclean()
   }
@@ -101,7 +103,7 @@ export class Markers {
     this.#carryUnclean()
   }
 
-  /** The log begins anew at `point`. */
+  /** Resets the log to start at `point`. */
   reset(point: Point, unclean: boolean): void {
     this.#epochs.clear()
     this.#unclean = NONE

@@ -1,45 +1,49 @@
 /**
- * What a replica wants done. The machines of one node push into one `Outbox`, which the shell empties after each batch of
- * inputs in a fixed order: write, send, answer.
+ * The outputs of a replica's state machine. All state machines of a node push into one `Outbox`. The shell (the code
+ * that does the I/O) drains it after each batch of inputs, in a fixed order: write, send, respond.
  *
- * Writes of a replica are numbered from 1 without gaps and go into the write-ahead log in that order; the shell reports
- * `durable(sequence)` (cumulative). An append by the leader is a write too: `Replica.append` numbers it, and the shell has
- * copied the batch in the same serial section. Messages are safe to send at once: the machine holds back what promises
- * something until it is durable.
+ * A replica's writes are numbered consecutively from 1, and enter the write-ahead log in that order. The shell reports
+ * progress with the cumulative `durable(sequence)`. A leader's append is also a write: `Replica.append` numbers it, and
+ * the shell copies the batch before handling any other input. Messages may be sent immediately, because the state
+ * machine holds back any message that depends on a write until that write is durable.
  */
 import type { Batch, Frame, Marker, ReplicaMessage } from "./Frame.ts"
 import type { Point } from "./Point.ts"
 import type { Replica } from "./Replica.ts"
 
 export type ReplicaWrite<D> =
-  /** From now on nothing of an epoch below `epoch` is accepted, appended or sent. */
+  /** From now on, the replica accepts, appends and sends nothing in an epoch below `epoch`. */
   | { readonly _tag: "Promise"; readonly epoch: number }
   | { readonly _tag: "Marker"; readonly marker: Marker }
   /**
-   * Continue the log up to `endOffset`. Offsets that no batch covers, between batches and before `endOffset`, were compacted: storage
-   * that knows no gaps covers them with batches without records (`core/log/CleanBatch`).
+   * Extends the log to `endOffset`. Offsets that no batch covers were compacted. Storage that does not allow gaps
+   * covers them with empty filler batches (`core/log/CleanBatch`).
    */
   | { readonly _tag: "Batches"; readonly batches: ReadonlyArray<Batch<D>>; readonly endOffset: number }
   /**
-   * Cut everything behind this point, markers at it that are not its own included. Producer state is rewound with it. The place is the
-   * end of a batch, or lies in what was compacted: then the batch without records that covers it ends there from now on.
+   * Removes everything after this position, including later epochs that start at its offset, and rolls back the
+   * producer state. The position is at the end of a batch or within a compacted range. In the latter case, the filler
+   * batch is shortened to end there.
    */
   | { readonly _tag: "Truncate"; readonly to: Point }
   /**
-   * Drop the whole log and begin at this point (rule 7). `state`: the leader's `Frame.startState`; undefined when the log begins
-   * anew at its own start, whose state the shell has.
+   * Drops the whole log and restarts it at this position (rule 7). `state` is the leader's `Frame.startState`. It is
+   * undefined if the log resets to its own start, for which the shell already has the state.
    */
   | {
       readonly _tag: "Reset"
       readonly to: Point
-      /** An unclean election lies at or before `to`: the marker there says so from now on. */
+      /** Whether an unclean election happened at or before `to`. The first epoch start record keeps this flag. */
       readonly unclean: boolean
       readonly state: Uint8Array | undefined
     }
   | { readonly _tag: "HighWatermark"; readonly offset: number }
-  /** Records below are gone, by retention or DeleteRecords, here or where the leader is. */
+  /** Deletes the records below `offset`, after retention or DeleteRecords on this replica or on the leader. */
   | { readonly _tag: "LogStart"; readonly offset: number }
-  /** Settled segment files that continue the log, with gaps as above: durable when the files are, and in the WAL as one entry. */
+  /**
+   * Extends the log with data from flushed segment files, with gaps as in `Batches`. It is durable once the files are,
+   * and takes one WAL record.
+   */
   | {
       readonly _tag: "Bulk"
       readonly markers: ReadonlyArray<Marker>
@@ -49,17 +53,27 @@ export type ReplicaWrite<D> =
 
 export type ReplicaEvent =
   /**
-   * It is at `offset` now: waiters below succeed, readers wake. Emitted by leader and follower, whichever way it moved: a cut across an
-   * unclean election lowers it (rule 21), so a shell takes the value as it is and never the greater of two.
+   * The high watermark is now `offset`: appends below it succeed and waiting fetches wake up. Leaders and followers
+   * emit this for a change in either direction. An unclean election can lower it (rule 21), so the shell must use the
+   * value as given and not take a maximum.
    */
   | { readonly _tag: "HighWatermark"; readonly offset: number }
-  /** Of the leader: a majority holds durably that records below are gone. DeleteRecords up to there is done; no fail-over takes it back. */
+  /**
+   * On the leader: a majority has durably stored this log start offset. DeleteRecords up to it is complete, and no
+   * failover can undo it.
+   */
   | { readonly _tag: "LogStart"; readonly offset: number }
-  /** This replica no longer leads (or follows in) `epoch`: every waiter of it fails with NOT_LEADER_OR_FOLLOWER, before anything of the next epoch is handled (rule 5). */
+  /**
+   * This replica no longer leads or follows in `epoch`. All requests waiting in that epoch must fail with
+   * NOT_LEADER_OR_FOLLOWER before anything of the next epoch is handled (rule 5).
+   */
   | { readonly _tag: "LeftEpoch"; readonly epoch: number }
-  /** The leader of `epoch` takes appends from now on. */
+  /** This replica now accepts appends as the leader of `epoch`. */
   | { readonly _tag: "Leads"; readonly epoch: number }
-  /** The leader's own marker is committed: coordinators may load, ListOffsets(latest) may answer (rule 23). */
+  /**
+   * The leader's epoch start record is committed, so coordinators may load and ListOffsets(latest) may be served (rule
+   * 23).
+   */
   | { readonly _tag: "EpochCommitted"; readonly epoch: number }
   /** For the controller: the in-sync set changed. */
   | {
@@ -68,49 +82,65 @@ export type ReplicaEvent =
       readonly configVersion: number
       readonly isr: ReadonlyArray<number>
     }
-  /** For the controller: `configVersion` is in force and safe under its own quorum (rule 17). */
+  /** For the controller: `configVersion` is in effect and safe under its own quorum (rule 17). */
   | { readonly _tag: "Confirmed"; readonly epoch: number; readonly configVersion: number }
-  /** For the controller: this learner's verified position is close enough to be counted. */
+  /** For the controller: this learner has caught up enough to be counted. */
   | {
       readonly _tag: "CaughtUp"
       readonly epoch: number
       readonly configVersion: number
       readonly replica: { readonly node: number; readonly directoryId: string }
     }
-  /** For the controller: the promise exceeds the epoch of the image, an election is open or burnt (rules 12, 13). */
+  /**
+   * For the controller: the promise is above the image's epoch, so an election is open or was abandoned (rules 12 and
+   * 13).
+   */
   | { readonly _tag: "PromiseAhead"; readonly promised: number }
-  /** For the controller: this leader has lacked Q for longer than `replica.lag.time.max.ms`, or has it again (rule 15). */
+  /**
+   * For the controller: this leader has lacked a quorum for longer than `replica.lag.time.max.ms`, or has regained it
+   * (rule 15).
+   */
   | { readonly _tag: "Quorum"; readonly epoch: number; readonly lacking: boolean }
-  /** Graceful hand-over (rule 14): the target holds everything, appends are parked; or it was given up and appends resume. */
+  /**
+   * Leadership transfer (rule 14): either the target has every record and appends are paused, or the transfer was
+   * aborted and appends resume.
+   */
   | { readonly _tag: "HandOver"; readonly epoch: number; readonly target: number; readonly ready: boolean }
-  /** The position that answers a promise, now durable. */
+  /** The promise is now durable, and `position` is the response to it. */
   | { readonly _tag: "Promised"; readonly epoch: number; readonly position: Point }
-  /** A follower's log lacks a place that this replica acknowledged to the leader: its directory went back in time. */
+  /** This follower's log lacks a position that it acknowledged to the leader, so its directory has lost data. */
   | { readonly _tag: "Forgot"; readonly acknowledged: Point }
-  /** A peer has something to be sent: `planSend` will answer. At most one of these a peer until it is planned. */
+  /** There is data for a peer, which `planSend` will return. Emitted at most once per peer until the next plan. */
   | { readonly _tag: "Sendable"; readonly peer: number }
 
-/** The records that a leader's frame makes a follower truncate: from `fromOffset` to the end of its log. */
+/** The records that a follower must truncate to accept an append request: from `fromOffset` to the end of its log. */
 export interface Discard {
-  /** Equal to `end.offset` if the records are deleted already. */
+  /** Equal to `end.offset` if the records were already deleted. */
   readonly fromOffset: number
   readonly end: Point
   /**
-   * - `unknown`: they are at or above the high watermark here, which may be lower than the real one
-   * - `unclean`: an unclean election gave them up (rule 21)
-   * - `committed`: some are below the high watermark, so the leader was elected by a replica that had lost them
+   * Why the records are discarded:
+   *
+   * - `unknown`: they are at or above the local high watermark, which may be lower than the real one
+   * - `unclean`: an unclean election dropped them (rule 21)
+   * - `committed`: some are below the high watermark, so a replica that had lost them helped elect the leader
    */
   readonly reason: "unknown" | "unclean" | "committed"
 }
 
-/** `saving`: the frame is not taken; the shell hands it in again when the records are saved. */
+/**
+ * While the state is `saving`, the request is not accepted. The shell passes it in again once the records are saved.
+ */
 export type SaveState = "saving" | "saved" | "not-saved"
 
 export interface Outbox<D> {
-  /** Nodes that the metadata has fenced. Asked for with an append, and told to no replica: there are thousands. */
+  /**
+   * The fenced nodes. Replicas read this on append, because notifying thousands of them of each fence would be too
+   * costly.
+   */
   readonly fenced?: ReadonlySet<number>
   write(replica: Replica<D>, sequence: number, write: ReplicaWrite<D>): void
-  /** Asked before a follower truncates records. Committed ones are truncated only when they are saved. */
+  /** Called before a follower truncates records. Committed records are truncated only after they are saved. */
   save?(replica: Replica<D>, discard: Discard, frame: Frame<D>): SaveState
   send(replica: Replica<D>, message: ReplicaMessage<D>): void
   event(replica: Replica<D>, event: ReplicaEvent): void

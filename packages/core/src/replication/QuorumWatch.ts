@@ -1,7 +1,8 @@
 /**
- * Tells the controller of a leader that is alive and useless (rule 15): something waits to be committed or confirmed, and fewer than Q counted
- * replicas have answered within `lagTimeMaxMs`. A follower that answers and is merely behind is no reason to elect anew, and a
- * set that is smaller than Q is not a fault of the leader.
+ * Detects a leader that is up but has lost its quorum, and reports it to the controller (rule 15). That is the case if
+ * a record or config version is waiting to be committed, and fewer counted replicas than the commit quorum have
+ * responded within `lagTimeMaxMs`. A follower that responds but lags is no reason for a new election, and neither is a
+ * replica set that is too small.
  */
 import type { Assignment } from "./Assignment.ts"
 import { greatest, quorumOf } from "./CommitQuorum.ts"
@@ -13,7 +14,7 @@ type Followers = ReadonlyArray<FollowerProgress>
 export class QuorumWatch<D> {
   readonly #seat: Seat<D>
   readonly #epoch: number
-  /** Since when something has waited; undefined: everything is committed. */
+  /** Since when something has been waiting to be committed, or undefined if nothing is. */
   #sinceMs: number | undefined
   #lacking = false
 

@@ -1,40 +1,41 @@
 /**
- * One replica of one partition: leader, follower or neither, as the metadata log says. Pure: inputs are calls with the time in
- * them, output goes into the `Outbox`.
+ * The state machine of one replica of one partition. The metadata makes it a leader, a follower or neither. It is pure:
+ * inputs are method calls that include the time, and outputs go to the `Outbox`. The code that drives it and does its
+ * I/O is called the shell.
  *
- * It takes no part in elections but for promises; who leads comes from `assign`. It holds markers, watermarks, the promise and,
- * while it leads, a cursor per follower. It never holds batches (they only pass through a frame into a write), knows no clock,
- * and compares offsets, never contents: within one epoch equal places hold equal content, because an epoch has one leader, in
- * one process lifetime.
+ * Its only part in elections is making promises; `assign` tells it which replica leads. It holds the epoch start
+ * records, the watermarks, its promise and, as leader, one cursor per follower. It has no clock, and never stores
+ * batches, which only pass from a request to a write. It compares positions and never contents. Within one epoch, equal
+ * positions have equal content, because an epoch has one leader in one process run.
  *
  * **Contract with the shell**
- * - Writes reach the write-ahead log in the order of their numbers; `durable` says up to which one they survive a crash.
- * - Messages may leave as soon as they are in the outbox: what promises something is held back here until it is durable.
- * - `append` makes no write: the shell puts the batch into the log in the same serial section, under the sequence returned.
- * - `assign` is called for each change of the partition in the image, in order; `mayLead` and identities are the shell's.
- * - Events are in order: `LeftEpoch` comes before anything of the next epoch (rule 5).
+ * - Writes enter the write-ahead log in sequence order. `durable` reports the last write that would survive a crash.
+ * - Messages in the outbox may be sent immediately. A message that depends on a write is held until that is durable.
+ * - `append` emits no write. The shell must log the batch under the returned sequence before any other input.
+ * - The shell calls `assign` for each change to the partition in the image, in order, with `mayLead` and replica ids.
+ * - Events are ordered: `LeftEpoch` comes before any event of the next epoch (rule 5).
  *
- * **Where each rule is** (numbers of replication-rules.md)
+ * **Index of the rules** in docs/internals/replication.md
  * | rule | module |
  * |---|---|
- * | 1 verified position; what counts | `Follower` (#acknowledge), `Leader` (#answering, #offsetOf), `WriteSequence` (cut) |
- * | 2 when to truncate | `Divergence` (lastAgreed), `Follower` (#append), `ReplicaLog` (truncate) |
- * | 3 a follower's high watermark, notes | `Follower` (#commit), `ReplicaLog` (committed) |
- * | 4 markers at once; cursors are places | `Leader` (constructor), `FollowerProgress` (hasWork), `Point` |
- * | 5 waiters of an epoch | `Replica` (#leave) |
- * | 6, 26 majority and Q | `CommitQuorum`, `Leader` (#advance, assign) |
- * | 7 log start above a follower | `Follower` (receive, #cut), `Leader` (#sendableFrom), `Divergence` (largestHeld) |
- * | 8 probing | `FollowerProgress`, `Divergence` (hintFor, largestHeld), `Leader` (mismatch) |
- * | 9 a promise binds every role | `Replica` (promise, assign, #frame), `Follower` (receive), `ReplicaLog` (promise, appendMarker) |
- * | 10 the position answered | `ReplicaLog` (promise), `WriteSequence` (durable) |
- * | 12, 13 open or burnt elections | `Replica` (#reportAhead, #refused) |
- * | 14 hand-over | `HandOver` |
- * | 15 useless leader | `QuorumWatch` |
- * | 17 confirmed | `Leader` (#confirm) |
- * | 18, 19 identity, incarnation | `Replica` (#roleIn, #frame), `Leader` (#answering) |
- * | 21 unclean | `Markers` (missUnclean), `Follower` (#cut), `Watermarks` (truncatedUncleanly) |
- * | 22 positions of a rewind | the `Truncate` write |
- * | 23 epoch committed | `Leader` (#advance), `serves` |
+ * | 1 verified positions | `Follower` (`#acknowledge`), `Leader` (`#answering`, `#offsetOf`), `WriteSequence` (`cut`) |
+ * | 2 when to truncate | `Divergence` (`lastAgreed`), `Follower` (`#append`), `ReplicaLog` (`truncate`) |
+ * | 3 a follower's high watermark | `Follower` (`#commit`), `ReplicaLog` (`committed`) |
+ * | 4 epoch starts are sent at once | `Leader` (constructor), `FollowerProgress` (`hasWork`), `Point` |
+ * | 5 waiting requests fail when an epoch ends | `Replica` (`#leave`) |
+ * | 6, 26 majority and commit quorum | `CommitQuorum`, `Leader` (`#advance`, `assign`) |
+ * | 7 follower reset | `Follower` (`receive`, `#cut`), `Leader` (`#sendableFrom`), `Divergence` (`largestHeld`) |
+ * | 8 probing | `FollowerProgress`, `Divergence` (`hintFor`, `largestHeld`), `Leader` (`mismatch`) |
+ * | 9 promises bind every role | `Replica` (`promise`, `assign`, `#frame`), `Follower` (`receive`), `ReplicaLog` |
+ * | 10 the position in a promise response | `ReplicaLog` (`promise`), `WriteSequence` (`durable`) |
+ * | 12, 13 open or abandoned elections | `Replica` (`#reportAhead`, `#refused`) |
+ * | 14 leadership transfer | `HandOver` |
+ * | 15 a leader without a quorum | `QuorumWatch` |
+ * | 17 confirming a config version | `Leader` (`#confirm`) |
+ * | 18, 19 identity and incarnation | `Replica` (`#roleIn`, `#frame`), `Leader` (`#answering`) |
+ * | 21 unclean elections | `Markers` (`missUnclean`), `Follower` (`#cut`), `Watermarks` (`truncatedUncleanly`) |
+ * | 22 rolling back producer state | the `Truncate` write |
+ * | 23 committing an epoch | `Leader` (`#advance`), `serves` |
  * | 30 reports carry (epoch, configVersion) | `Leader`, `InSync` |
  */
 import { assert, unreachable } from "../base/Assert.ts"
@@ -62,11 +63,11 @@ export interface ProgressView {
   readonly match: Point | undefined
   readonly next: Point
   readonly inflightBytes: number
-  /** When the follower last held the leader's whole log. Meaningful only while it lacks records. */
+  /** When the follower last had the leader's whole log. Meaningful only while it lacks records. */
   readonly lastCaughtUpMs: number
 }
 
-/** A frame of an epoch or a version that the metadata here does not know yet. */
+/** A held append request for an epoch or config version that is not in the local metadata yet. */
 interface Parked<D> {
   readonly frame: Frame<D>
   readonly untilMs: number
@@ -80,12 +81,12 @@ export class Replica<D> {
   readonly #log: ReplicaLog<D>
   readonly #outbox: Outbox<D>
   #assignment: Assignment | undefined
-  /** At most one of the two. */
+  /** At most one of `#leader` and `#follower` is set. */
   #leader: Leader<D> | undefined
   #follower: Follower<D> | undefined
-  /** One is enough: a leader has one probe on the way until it matches. */
+  /** Holding one request is enough, because a leader sends one probe at a time until the logs match. */
   #parked: Parked<D> | undefined
-  /** The promise for which this leader was refused in the epoch of the assignment. */
+  /** The promise with which a follower rejected this leader in the current epoch. */
   #refusedBy = -1
   #stopped = false
 
@@ -116,45 +117,49 @@ export class Replica<D> {
     }
   }
 
-  /** "none": no assignment yet, offline, not a replica, or deposed by a promise or a refusal until the next epoch. */
+  /**
+   * "none" if there is no assignment yet, the partition is offline, or this is not one of its replicas. Also "none"
+   * until the next epoch after a promise or a rejection.
+   */
   get role(): "leader" | "follower" | "none" {
     return this.#leader !== undefined ? "leader" : this.#follower !== undefined ? "follower" : "none"
   }
-  /** Of the assignment applied last, -1 before the first. */
+  /** The epoch of the latest assignment, or -1 before the first. */
   get epoch(): number {
     return this.#assignment?.epoch ?? -1
   }
-  /** Enqueued, maybe not durable: it binds at once. */
+  /** The promised epoch. It is binding as soon as it is enqueued, even before it is durable. */
   get promised(): number {
     return this.#log.promised
   }
   /**
-   * The newest epoch that is known here to be promised: its own promise, or the one that deposed this leader. Reported until the
-   * image has reached it (rule 12), by the refused leader as well: whoever refused may have lost that promise in a crash.
+   * The highest promise known here: this replica's own, or the one that deposed it as leader. It is reported until the
+   * image reaches it (rule 12). A deposed leader reports it too, because the rejecting replica may have lost that
+   * promise in a crash.
    */
   get ahead(): number {
     return Math.max(this.promised, this.#refusedBy)
   }
-  /** Where the log ends, enqueued. */
+  /** The log end position, including writes that are not durable yet. */
   get position(): Point {
     return this.#log.end
   }
-  /** Where the part of the log ends that a crash leaves; (-1, -1) while a reset is not durable. */
+  /** The end of the part of the log that would survive a crash, or (-1, -1) while a reset is not durable. */
   get durablePosition(): Point {
     return this.#log.writes.durablePosition
   }
-  /** A follower's: what was checked against the leader of this epoch, enqueued. */
+  /** On a follower, the position verified against the leader of this epoch, whether durable or not. */
   get verified(): Point | undefined {
     return this.#follower?.verified
   }
   get logStartOffset(): number {
     return this.#log.watermarks.logStartOffset
   }
-  /** A leader's: below it records are gone on a majority, durably; -1 otherwise. */
+  /** On a leader, the log start offset that is durable on a majority. Otherwise -1. */
   get heldStartOffset(): number {
     return this.#leader?.heldStart ?? -1
   }
-  /** Below it no replica lacks anything, as far as is known here: see `Frame.heldByAll`. */
+  /** The offset up to which every replica is known to have the log; see `Frame.heldByAll`. */
   get heldByAll(): number {
     return this.#leader?.heldByAll ?? this.#follower?.heldByAll ?? 0
   }
@@ -164,56 +169,62 @@ export class Replica<D> {
   get logEndOffset(): number {
     return this.#log.watermarks.logEndOffset
   }
-  /** The log's ends, for its readers: only this machine moves them. */
+  /** The log's watermarks, for readers. Only this state machine may change them. */
   get watermarks(): Watermarks {
     return this.#log.watermarks
   }
-  /** What the next write is numbered: an `append` that follows at once, before any other input, gets it. */
+  /** The sequence number of the next write. An `append` before any other input gets this number. */
   get nextSequence(): number {
     return this.#log.writes.last + 1
   }
-  /** Why `append` would be refused now. */
+  /** Returns the reason why `append` would be rejected now, if any. */
   refusal(requireInSync: boolean): Extract<AppendResult, { _tag: "Refused" }>["reason"] | undefined {
     const leader = this.#leader
     if (leader === undefined) return "not-leader"
     if (leader.parked) return "parked"
     return requireInSync && leader.lacksInSync(this.#outbox.fenced) ? "not-enough-replicas" : undefined
   }
-  /** Oldest first. */
+  /** The epoch start records, oldest first. */
   get markers(): ReadonlyArray<Marker> {
     return this.#log.markers.all()
   }
   epochAt(offset: number): number {
     return this.#log.markers.epochAt(offset)
   }
-  /** A leader whose epoch is committed and whose appends are not parked. Appends are taken earlier, from `Leads` on (rule 23). */
+  /**
+   * Whether this is a leader with a committed epoch whose appends are not paused. Appends are accepted earlier, from
+   * `Leads` on (rule 23).
+   */
   get serves(): boolean {
     return this.#leader?.epochCommitted === true && !this.#leader.parked
   }
-  /** A leader whose own marker is committed: coordinators may load, ListOffsets(latest) may answer (rule 23). */
+  /**
+   * Whether this is a leader whose epoch start record is committed, so that coordinators may load and
+   * ListOffsets(latest) may be served (rule 23).
+   */
   get epochCommitted(): boolean {
     return this.#leader?.epochCommitted ?? false
   }
-  /** Q of a leader, 0 otherwise. */
+  /** On a leader, the number of replicas needed to commit. Otherwise 0. */
   get quorum(): number {
     return this.#leader?.quorum ?? 0
   }
   /**
-   * A leader whose counted replicas are fewer than `min.insync.replicas`: what it commits can be read, and an append with acks=all
-   * that was under way when the set shrank ends with NOT_ENOUGH_REPLICAS_AFTER_APPEND.
+   * Whether this is a leader with fewer counted replicas than `min.insync.replicas`. Its committed records can be read,
+   * but an acks=all append that was in progress when the set shrank fails with NOT_ENOUGH_REPLICAS_AFTER_APPEND.
    */
   get lacksReplicas(): boolean {
     return this.#leader?.lacksReplicas ?? false
   }
-  /** A leader's in-sync set in the order of the assignment; empty otherwise. */
+  /** On a leader, the in-sync set in assignment order. Otherwise empty. */
   get isr(): ReadonlyArray<number> {
     return this.#leader?.isr ?? []
   }
-  /** Whether the version applied last is confirmed (rule 17): for a report to a controller that is new. */
+  /** Whether the current config version is confirmed (rule 17). Used to report to a new controller. */
   get confirmed(): boolean {
     return this.#leader?.confirmed ?? false
   }
-  /** Learners that are close enough to be counted: for a report to a controller that is new. */
+  /** The learners that have caught up enough to be counted. Used to report to a new controller. */
   get caughtUp(): ReadonlyArray<ReplicaId> {
     return this.#leader?.caughtUp ?? []
   }
@@ -223,13 +234,15 @@ export class Replica<D> {
     const { mode, match, next, inflightBytes, lastCaughtUpMs } = follower
     return { mode, match, next, inflightBytes, lastCaughtUpMs }
   }
-  /** A leader's: `node` has not confirmed the log up to `end`, and something is on the way to it. */
+  /**
+   * Returns whether this leader has a request in flight to `node`, which has not yet acknowledged the log up to `end`.
+   */
   isAwaited(node: number, end: Point): boolean {
     const follower = this.#leader?.progress(node)
     if (follower === undefined || follower.inflight.length === 0) return false
     return follower.match === undefined || comparePoints(follower.match, end) < 0
   }
-  /** Items that are queued here: writes that are not durable, frames on the way, a parked frame. */
+  /** The number of queued items: writes that are not durable, requests in flight, and a held request. */
   get memory(): number {
     return this.#log.writes.pendingCount + (this.#leader?.inflightCount ?? 0) + (this.#parked === undefined ? 0 : 1)
   }
@@ -238,7 +251,10 @@ export class Replica<D> {
     return this.#stopped
   }
 
-  /** A stopped replica has no role and takes no frame. One that is no longer stopped takes a role with its next assignment. */
+  /**
+   * Stops or resumes the replica. A stopped replica has no role and accepts no requests. After resuming, it gets a role
+   * with its next assignment.
+   */
   setStopped(stopped: boolean): void {
     this.#stopped = stopped
     if (!stopped) return
@@ -246,12 +262,12 @@ export class Replica<D> {
     this.#leave()
   }
 
-  /** The image changed for this partition. What is older than the assignment held is no news. */
+  /** Applies a new assignment from the image. An assignment older than the current one is ignored. */
   assign(nowMs: number, assignment: Assignment): void {
     const held = this.#assignment
     if (held !== undefined && assignment.epoch < held.epoch) return
     if (held?.epoch === assignment.epoch && assignment.configVersion < held.configVersion) return
-    // A fence touches the image of every partition, and hardly ever what a replica is told of it.
+    // A fence changes the image of every partition, but rarely changes an assignment.
     if (held !== undefined && sameAssignment(held, assignment)) return
     this.#assignment = assignment
     if (held?.epoch === assignment.epoch) this.#reassigned(nowMs, assignment)
@@ -265,12 +281,13 @@ export class Replica<D> {
   }
 
   /**
-   * A controller asks for a promise. From now on nothing below `epoch` is appended, sent, marked or accepted, in any role (rule 9);
-   * the event `Promised` answers with the log end of this moment once that is durable (rule 10). An equal promise is answered again.
+   * Handles a promise request from the controller. From now on, the replica appends, sends and accepts nothing in an
+   * epoch below `epoch`, in any role (rule 9). The response is the `Promised` event, which has the current log end and
+   * is emitted once that is durable (rule 10). A repeated request for the same epoch gets a response again.
    */
   promise(_nowMs: number, epoch: number): PromiseResult {
     const { promised } = this.#log
-    // Rule 13: a refusal carries the promise that is held.
+    // Rule 13: a rejection includes the current promise.
     if (epoch < promised) return { _tag: "Refused", promised }
     if (epoch === promised) {
       const again = { epoch, position: this.#log.end }
@@ -278,15 +295,15 @@ export class Replica<D> {
       return { _tag: "Pending" }
     }
     this.#log.promise(epoch, true)
-    // Rule 9: it binds leaders too. Nothing of the old epoch is finished: its waiters fail.
+    // Rule 9: a promise binds leaders too. Requests that are waiting in the old epoch fail.
     if (this.epoch < epoch) this.#leave()
     this.#reportAhead()
     return { _tag: "Pending" }
   }
 
   /**
-   * The leader takes `count` offsets. The shell patches the batch and writes it in the same serial section.
-   * `requireInSync`: acks=all, refused before the append when the in-sync set is below `min.insync.replicas`.
+   * Reserves `count` offsets on the leader. The shell must patch and write the batch before any other input. With
+   * `requireInSync` (acks=all), the append is rejected if the in-sync set is smaller than `min.insync.replicas`.
    */
   append(nowMs: number, count: number, _bytes: number, requireInSync = false): AppendResult {
     const reason = this.refusal(requireInSync)
@@ -296,7 +313,7 @@ export class Replica<D> {
   }
 
   receive(nowMs: number, message: ReplicaMessage<D>): void {
-    // Rule 18: what is meant for another directory of this node, or for another topic of this name, is not for this replica.
+    // Rule 18: ignore a message for another directory of this node, or for another topic with the same name.
     if (message.topicId !== this.topicId || message.partition !== this.partition) return
     if (!sameReplica(message.to, this.self)) return
     switch (message._tag) {
@@ -315,7 +332,7 @@ export class Replica<D> {
     }
   }
 
-  /** All writes up to `sequence` survive a crash. */
+  /** Reports that all writes up to `sequence` are durable. */
   durable(nowMs: number, sequence: number): void {
     for (const { epoch, position } of this.#log.writes.durable(sequence)) {
       this.#event({ _tag: "Promised", epoch, position })
@@ -324,16 +341,21 @@ export class Replica<D> {
     this.#follower?.durable()
   }
 
-  /** What would be sent next to `node`; changes nothing. `tailStartOffset`: below it only settled segments have the log. */
+  /**
+   * Plans the next request to `node`, without sending it. Below `tailStartOffset`, the log exists only in flushed
+   * segments.
+   */
   planSend(nowMs: number, node: number, tailStartOffset: number): SendPlan | undefined {
     return this.#leader?.planSend(nowMs, node, tailStartOffset)
   }
 
   /**
-   * The shell has read whole batches [`plan.from`, `endOffset`), maybe fewer than the limit; `endOffset` may equal `plan.from`.
-   * It reaches over what was compacted, too, but never into a batch: the follower would take the rest of that one for a gap.
-   * `startState`: for a plan that is `atStart`, the state of producers that follows from what was before the log start.
-   * Undefined: since the plan something has changed (another epoch, a lost connection), plan again.
+   * Builds the request for a plan, after the shell has read the whole batches in [`plan.from`, `endOffset`).
+   * `endOffset` may be below the plan's limit, or even equal `plan.from`. It may extend over compacted offsets but
+   * never into a batch, because the follower would treat the rest of that batch as a gap. If the plan is `atStart`,
+   * `startState` is the producer state at the log start.
+   *
+   * Returns undefined if the plan is out of date (a new epoch or a lost connection). The caller then plans again.
    */
   confirmSend(
     nowMs: number,
@@ -346,24 +368,24 @@ export class Replica<D> {
     return this.#leader?.confirmSend(nowMs, plan, endOffset, bytes, batches, startState)
   }
 
-  /** The connection to `node` broke: what was on the way is forgotten, and it is probed again. */
+  /** Handles a broken connection to `node`: forgets the requests in flight and probes again. */
   disconnected(nowMs: number, node: number): void {
     this.#leader?.disconnected(nowMs, node)
   }
 
-  /** The node has restarted or is no longer fenced. */
+  /** Handles a node that has restarted or is no longer fenced. */
   returned(nowMs: number, node: number): void {
     this.#leader?.returned(nowMs, node)
   }
 
-  /** Parks appends until `target` holds everything (rule 14). */
+  /** Pauses appends until `target` has every record (rule 14). */
   handOver(nowMs: number, target: number): void {
     this.#leader?.handOver(nowMs, target)
   }
 
   /**
-   * Records below `offset` (<= high watermark) go by retention or DeleteRecords: written, and told to the followers. A leader's
-   * business; those who follow take theirs from it.
+   * Advances the log start to `offset` (at most the high watermark) for retention or DeleteRecords. Call this on the
+   * leader, which passes the new offset on to its followers.
    */
   startAt(nowMs: number, offset: number): void {
     if (this.#log.startAt(offset) !== undefined) this.#leader?.started(nowMs)
@@ -378,7 +400,7 @@ export class Replica<D> {
     }
   }
 
-  /** When `tick` has something to do: infinity for an idle partition, which costs nothing. */
+  /** Returns when `tick` next has work to do. An idle partition returns Infinity and costs nothing. */
   nextDeadline(): number {
     return Math.min(
       this.#leader?.nextDeadline() ?? Number.POSITIVE_INFINITY,
@@ -399,7 +421,10 @@ export class Replica<D> {
     }
   }
 
-  /** A role changes by epoch only (rule 19); within one, sets change. */
+  /**
+   * Handles a new assignment within the same epoch. The replica set may change, but a replica becomes leader only with
+   * a new epoch (rule 19).
+   */
   #reassigned(nowMs: number, assignment: Assignment): void {
     if (this.#leader !== undefined) {
       if (this.#roleIn(assignment) === "leader") this.#leader.assign(nowMs, assignment)
@@ -414,17 +439,18 @@ export class Replica<D> {
   #roleIn(assignment: Assignment): "leader" | "follower" | "none" {
     const { leader, counted, learners, epoch } = assignment
     if (this.#stopped) return "none"
-    // Rule 9: named in an epoch below the own promise, it never starts.
+    // Rule 9: a replica takes no role in an epoch below its promise.
     if (leader === null || epoch < this.#log.promised) return "none"
-    // Rule 18: another directory under this node's id is another replica.
+    // Rule 18: another directory under this node's id is a different replica.
     const votes = counted.some((replica) => sameReplica(replica, this.self))
     if (!votes && !learners.some((replica) => sameReplica(replica, this.self))) return "none"
     if (!sameReplica(leader, this.self)) return leader.node === this.self.node ? "none" : "follower"
-    // Rule 19: not in an epoch from before this process; it may have sent what it then lost.
+    // Rule 19: never lead an epoch from before this process started. The previous process may have sent records that it
+    // then lost.
     return votes && assignment.mayLead ? "leader" : "none"
   }
 
-  /** Rule 5: before anything of another epoch. */
+  /** Gives up the current role. This must happen before anything of another epoch is handled (rule 5). */
   #leave(): void {
     const left = this.#leader ?? this.#follower
     this.#leader = undefined
@@ -436,11 +462,11 @@ export class Replica<D> {
     const { epoch } = this
     const { promised } = this.#log
     const newest = Math.max(promised, epoch)
-    // Rule 9: nothing below the promise is accepted, whoever the metadata names.
+    // Rule 9: reject anything below the promise, even from the leader in the metadata.
     if (frame.epoch < newest) return this.#answer(frame.from, { _tag: "Refusal", epoch: frame.epoch, promised: newest })
     if (this.isEarly(frame)) {
       if (this.#parked !== undefined && isOlder(frame, this.#parked.frame)) return
-      // The first frame's time counts: a leader that asks again does not put off the answer.
+      // Keep the first request's deadline, so that the leader's retries do not postpone the response.
       const untilMs = this.#parked?.untilMs ?? nowMs + this.#seat.options.metadataWaitMs
       this.#parked = { frame, untilMs }
       return
@@ -451,16 +477,18 @@ export class Replica<D> {
   }
 
   /**
-   * Of an epoch or a version that the metadata here does not show yet. A frame of a version ahead may be for the next life of this
-   * replica: it was removed and added again, and its log is to begin anew. What the old life acknowledged would be lost with it.
-   * Only such a frame is kept beyond `receive`.
+   * Returns whether the request is for an epoch or config version that is not in the local metadata yet. A newer
+   * version may mean that this replica was removed and added again, in which case its log will be reset and anything
+   * that it acknowledged now would be lost. Only such requests are kept after `receive` returns.
    */
   isEarly(frame: Frame<D>): boolean {
     const { epoch } = this
     return frame.epoch > epoch || (frame.epoch === epoch && frame.session > (this.#assignment?.configVersion ?? -1))
   }
 
-  /** Rule 12: a refused leader steps down and reports; it does not lead again in this epoch. */
+  /**
+   * Handles a rejection. The leader steps down, reports the promise, and does not lead again in this epoch (rule 12).
+   */
   #refused(message: Refusal): void {
     const leader = this.#leader
     if (leader === undefined || message.epoch !== leader.epoch || message.promised <= leader.epoch) return
@@ -470,7 +498,7 @@ export class Replica<D> {
     this.#reportAhead()
   }
 
-  /** Rule 12: until the image has reached the promise, the controller is told of it. */
+  /** Reports the promise to the controller until the image reaches that epoch (rule 12). */
   #reportAhead(): void {
     const promised = this.ahead
     if (this.#assignment !== undefined && promised > this.epoch) this.#event({ _tag: "PromiseAhead", promised })

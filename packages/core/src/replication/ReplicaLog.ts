@@ -1,12 +1,14 @@
 /**
- * What a replica knows of its own log: markers, watermarks, promise, and which writes are durable. Never a batch.
+ * A replica's view of its own log: epoch start records, watermarks, the promise, and which writes are durable. It holds
+ * no batches.
  *
- * Each method that changes the log emits the write in the same step, so that the order of writes is the order of changes. Who
- * may change it, and when, is the leader's and the follower's business; this object asserts what must hold whoever asks:
+ * Each method that changes the log also emits the write, so writes are in the same order as changes. The leader and the
+ * follower decide when to change the log. This class asserts the invariants that apply to both:
  *
- * - every marker is of an epoch <= the promise, and a promise never falls (rule 9);
- * - the log is cut only at places that it holds, and below its high watermark only uncleanly (rules 2 and 21);
- * - the note of a high watermark comes after the data that it covers (rule 3).
+ * - No epoch in the log is above the promise, and the promise never decreases (rule 9).
+ * - The log is truncated only at a position that it contains, and below its high watermark only in an unclean
+ *   truncation (rules 2 and 21).
+ * - A high watermark is written after the data that it covers (rule 3).
  */
 import { assert } from "../base/Assert.ts"
 import type { RecoveredReplica } from "./Assignment.ts"
@@ -17,7 +19,7 @@ import { comparePoints, type Point } from "./Point.ts"
 import { Watermarks } from "./Watermarks.ts"
 import { type PromiseAnswer, WriteSequence } from "./WriteSequence.ts"
 
-/** Takes a write that has just been numbered. */
+/** Receives a write that has just been numbered. */
 export type WriteSink<D> = (sequence: number, write: ReplicaWrite<D>) => void
 
 export class ReplicaLog<D> {
@@ -26,21 +28,23 @@ export class ReplicaLog<D> {
   readonly writes: WriteSequence
   readonly #sink: WriteSink<D>
   readonly #noteOffsets: number
-  /** Asked for many times between two writes, and only a write moves it. */
+  /** The cached log end position. It is read often and changes only with a write. */
   #end: Point
   #promised: number
   #notedHighWatermark: number
-  /** The write that moved the log start last, and where a crash would leave it until that is durable. */
+  /**
+   * The last write that moved the log start, and the log start that a crash would restore until that write is durable.
+   */
   #startSequence = 0
   #startBefore: number
 
   constructor(recovered: RecoveredReplica, noteOffsets: number, sink: WriteSink<D>) {
     this.markers = new Markers(recovered.markers)
     this.watermarks = new Watermarks(recovered.logStartOffset, recovered.highWatermark, recovered.logEndOffset)
-    assert(this.markers.first.offset <= recovered.logStartOffset, "the first marker must be in force at the log start")
+    assert(this.markers.first.offset <= recovered.logStartOffset, "the first epoch must start at or before the log start")
     this.#sink = sink
     this.#noteOffsets = noteOffsets
-    // A log that came without its promise (another tool's files) has promised what it holds.
+    // A log without a stored promise, such as files from another tool, has implicitly promised its latest epoch.
     this.#promised = Math.max(recovered.promised, this.markers.latestEpoch)
     this.#notedHighWatermark = recovered.highWatermark
     this.#startBefore = recovered.logStartOffset
@@ -48,15 +52,15 @@ export class ReplicaLog<D> {
     this.writes = new WriteSequence(this.end, recovered.lastSequence)
   }
 
-  /** The newest epoch promised: enqueued, maybe not durable. It binds from the moment that it is enqueued (rule 9). */
+  /** The latest promised epoch. It is binding as soon as it is enqueued, even before it is durable (rule 9). */
   get promised(): number {
     return this.#promised
   }
-  /** Where the log ends: the newest marker's epoch and the log end offset. */
+  /** The log end position: the latest epoch and the log end offset. */
   get end(): Point {
     return this.#end
   }
-  /** Where the log begins: the epoch that is in force at the log start. */
+  /** The log start position: the log start offset and its epoch. */
   get start(): Point {
     return { epoch: this.markers.first.epoch, offset: this.watermarks.logStartOffset }
   }
@@ -65,9 +69,12 @@ export class ReplicaLog<D> {
     return point.offset >= this.watermarks.logStartOffset && this.markers.contains(point, this.watermarks.logEndOffset)
   }
 
-  /** Promises `epoch`. Returns the sequence of the write; `answered`: somebody waits for the position (rule 10). */
+  /**
+   * Promises `epoch` and returns the write's sequence number. `answered`: whether a controller is waiting for the
+   * position (rule 10).
+   */
   promise(epoch: number, answered: boolean): number {
-    assert(epoch > this.#promised, "a promise must be newer than the one that is held")
+    assert(epoch > this.#promised, "a promise must be higher than the current promise")
     this.#promised = epoch
     const position = this.end
     const answer: PromiseAnswer | undefined = answered ? { epoch, position } : undefined
@@ -77,14 +84,17 @@ export class ReplicaLog<D> {
   appendMarker(marker: Marker): void {
     assert(
       marker.epoch <= this.#promised,
-      "a marker must not be newer than the promise: nothing would forbid older frames"
+      "an epoch must not be newer than the promise, or older append requests would still be accepted"
     )
-    assert(marker.offset === this.watermarks.logEndOffset, "a marker must begin at the log end")
+    assert(marker.offset === this.watermarks.logEndOffset, "an epoch must start at the log end")
     this.markers.append(marker)
     this.#write({ _tag: "Marker", marker }, undefined)
   }
 
-  /** The leader's own append: the shell writes the batch in the same serial section, it only needs the number. */
+  /**
+   * Numbers the leader's own append. No write is emitted, because the shell writes the batch itself before any other
+   * input.
+   */
   appendOwn(count: number): number {
     const base = this.watermarks.logEndOffset
     this.watermarks.appended(base, base + count)
@@ -92,32 +102,35 @@ export class ReplicaLog<D> {
     return this.writes.enqueue(this.end, undefined)
   }
 
-  /** Batches of the epoch that is in force, from another replica's log; it then ends at `endOffset`, which compaction may have left bare. */
+  /**
+   * Appends replicated batches of the latest epoch. The log then ends at `endOffset`, which may be after the last batch
+   * because of compaction.
+   */
   appendBatches(batches: ReadonlyArray<Batch<D>>, endOffset: number): void {
     this.watermarks.appended(this.watermarks.logEndOffset, endOffset)
     this.#write({ _tag: "Batches", batches, endOffset }, undefined)
   }
 
-  /** Settled files that continue the log up to `end` (rule 7: they bring their markers, cut to their end). */
+  /** Appends data from flushed segment files up to `end`, with the epoch start records in that range (rule 7). */
   appendBulk(markers: ReadonlyArray<Marker>, batches: ReadonlyArray<Batch<D>>, end: Point): void {
     for (const marker of markers) {
-      assert(marker.epoch <= this.#promised, "a marker must not be newer than the promise")
+      assert(marker.epoch <= this.#promised, "an epoch must not be newer than the promise")
       assert(
         marker.offset >= this.watermarks.logEndOffset && marker.offset <= end.offset,
-        "a transfer's markers must lie inside"
+        "a bulk transfer's epochs must start within its range"
       )
       this.markers.append(marker)
     }
-    assert(this.markers.latestEpoch === end.epoch, "a transfer must end in the epoch of its last marker")
+    assert(this.markers.latestEpoch === end.epoch, "a bulk transfer must end in its last epoch")
     if (end.offset > this.watermarks.logEndOffset) this.watermarks.appended(this.watermarks.logEndOffset, end.offset)
     this.#write({ _tag: "Bulk", markers, batches, end }, undefined)
   }
 
-  /** Cuts everything behind `to`, markers at it that are not its own included (rule 2). */
+  /** Removes everything after `to`, including later epochs that start at its offset (rule 2). */
   truncate(to: Point, unclean: boolean): void {
-    assert(this.contains(to), "a log must be cut at a place that it holds")
-    assert(comparePoints(to, this.end) < 0, "a cut must remove something")
-    assert(unclean || to.offset >= this.watermarks.highWatermark, "what is committed must not be cut (rule 21)")
+    assert(this.contains(to), "a log must be truncated at a position that it contains")
+    assert(comparePoints(to, this.end) < 0, "a truncation must remove something")
+    assert(unclean || to.offset >= this.watermarks.highWatermark, "committed records must not be truncated (rule 21)")
     this.markers.cutTo(to)
     if (unclean) this.watermarks.truncatedUncleanly(to.offset)
     else this.watermarks.truncated(to.offset)
@@ -127,8 +140,8 @@ export class ReplicaLog<D> {
   }
 
   /**
-   * Drops the whole log, which then begins at `to` (rule 7). `unclean`: it may fall below the high watermark; `uncleanBefore`: an
-   * unclean epoch lies at or before `to`.
+   * Drops the whole log and restarts it at `to` (rule 7). `unclean`: whether `to` may be below the high watermark.
+   * `uncleanBefore`: whether an unclean epoch started at or before `to`.
    */
   reset(to: Point, unclean: boolean, uncleanBefore: boolean, state: Uint8Array | undefined): void {
     this.watermarks.reset(to.offset, unclean)
@@ -139,7 +152,10 @@ export class ReplicaLog<D> {
     this.#startSequence = this.#write({ _tag: "Reset", to, unclean: uncleanBefore, state }, undefined)
   }
 
-  /** Everything below `offset` is committed. Returns whether that is news. Noted in the WAL now and then (rule 3). */
+  /**
+   * Advances the high watermark to `offset` and returns whether it moved. It is written to the WAL only periodically
+   * (rule 3).
+   */
   committed(offset: number): boolean {
     if (!this.watermarks.committed(offset)) return false
     if (offset - this.#notedHighWatermark >= this.#noteOffsets) {
@@ -149,7 +165,10 @@ export class ReplicaLog<D> {
     return true
   }
 
-  /** Records below `offset` are gone. Returns the sequence of the write; undefined when that is no news. */
+  /**
+   * Advances the log start to `offset`. Returns the write's sequence number, or undefined if the log start did not
+   * move.
+   */
   startAt(offset: number): number | undefined {
     const before = this.durableStart
     if (!this.watermarks.startsAt(offset)) return undefined
@@ -159,7 +178,7 @@ export class ReplicaLog<D> {
     return this.#startSequence
   }
 
-  /** Where the log starts after a crash, at least. */
+  /** A lower bound on the log start offset after a crash. */
   get durableStart(): number {
     return this.writes.durableSequence >= this.#startSequence ? this.watermarks.logStartOffset : this.#startBefore
   }

@@ -1,4 +1,4 @@
-/** What a leader or a follower needs of the replica that it acts for: its name, its log and where its output goes. */
+/** The context that a replica gives its leader or follower role: its identity, its log and its outputs. */
 import type { ReplicaOptions } from "./Assignment.ts"
 import type { Acknowledgement, Frame, Mismatch, NotYet, Refusal, ReplicaId } from "./Frame.ts"
 import type { Discard, ReplicaEvent, SaveState } from "./Output.ts"
@@ -7,7 +7,7 @@ import type { ReplicaLog } from "./ReplicaLog.ts"
 type Answer = Acknowledgement | Mismatch | Refusal | NotYet
 type WithoutEnvelope<M> = M extends unknown ? Omit<M, "topicId" | "partition" | "from" | "to"> : never
 
-/** An answer before it is addressed. */
+/** A response without its addressing fields. */
 export type AnswerBody = WithoutEnvelope<Answer>
 
 export interface Seat<D> {

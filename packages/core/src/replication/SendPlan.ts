@@ -1,24 +1,34 @@
-/** What a leader would send next to one follower: made by `planSend`, which changes nothing, and carried out by `confirmSend`. */
+/**
+ * A plan for the leader's next request to one follower. `planSend` creates the plan, the shell reads the batches, and
+ * `confirmSend` builds the request.
+ */
 import type { Marker } from "./Frame.ts"
 import type { Point } from "./Point.ts"
 
 export interface SendPlan {
   readonly node: number
   readonly epoch: number
-  /** The frame continues this place. */
+  /** The position that the request continues from. */
   readonly previous: Point
-  /** Markers up to `limit`; the frame takes those at or before the offset that the shell could read to. */
+  /**
+   * The epoch start records up to `limit`. The request includes those at or before the offset that the shell actually
+   * read to.
+   */
   readonly markers: ReadonlyArray<Marker>
-  /** Read whole batches from here, */
+  /** The offset from which to read whole batches. */
   readonly from: number
-  /** to at most here, */
+  /** The offset at which reading must stop. */
   readonly limit: number
-  /** of at most so many bytes (the first batch whole in any case). */
+  /** The maximum number of bytes to read. The first batch is always read whole. */
   readonly maxBytes: number
-  /** The frame begins at the log start: the shell gives the state that follows from what was before it. */
+  /**
+   * Whether the request starts at the log start, in which case the shell must supply the producer state at that offset.
+   */
   readonly atStart: boolean
-  /** `from` is below the tail: settled segment files up to `limit`. */
+  /** Whether `from` is below the unflushed tail, so that the data up to `limit` comes from segment files. */
   readonly bulk: boolean
-  /** Nothing to read: the frame carries markers at `from` and the watermarks. */
+  /**
+   * Whether there is nothing to read. The request then carries only the watermarks and any epochs that start at `from`.
+   */
   readonly watermarkOnly: boolean
 }

@@ -1,14 +1,14 @@
 /**
- * The four offsets that describe one partition's log to its readers, with the order that must hold between them:
+ * The four offsets that describe a partition's log to its readers. They always satisfy:
  *
  * ```
  * logStartOffset <= lastStableOffset <= highWatermark <= logEndOffset
  * ```
  *
- * This object is their only owner. Each has one setter, and each setter asserts the order on entry and on exit, so fetch,
- * list-offsets and produce can never see two truths. It knows nothing of bytes, quorums or waiters.
+ * This class is their only owner, and its setters assert the order, so Fetch, ListOffsets and Produce always see the
+ * same consistent values. It knows nothing about bytes, quorums or waiting requests.
  *
- * All offsets are exclusive ends, but for `logStartOffset`, which is the first offset that may be read.
+ * All offsets are exclusive ends except `logStartOffset`, which is the first readable offset.
  */
 import { assert } from "../base/Assert.ts"
 
@@ -17,7 +17,7 @@ export class Watermarks {
   #lastStableOffset: number
   #highWatermark: number
   #logEndOffset: number
-  /** First offset of the oldest open transaction, or -1. */
+  /** The first offset of the oldest open transaction, or -1. */
   #firstUnstableOffset = -1
 
   constructor(logStartOffset: number, highWatermark: number, logEndOffset: number) {
@@ -28,15 +28,18 @@ export class Watermarks {
     this.#check()
   }
 
-  /** First readable offset. Moves by retention and DeleteRecords, never beyond `highWatermark`. */
+  /** The first readable offset. Retention and DeleteRecords advance it, but never beyond `highWatermark`. */
   get logStartOffset(): number {
     return this.#logStartOffset
   }
-  /** Readers at `read_committed` stop here. Equals `highWatermark` while no transaction is open. */
+  /** The offset at which `read_committed` consumers stop. It equals `highWatermark` while no transaction is open. */
   get lastStableOffset(): number {
     return this.#lastStableOffset
   }
-  /** Everything below is held durably by a quorum. Never falls within a process lifetime, but for `truncatedUncleanly` and `reset`. */
+  /**
+   * The offset below which a quorum has the log durably. Within a process run, only `truncatedUncleanly` and `reset`
+   * can lower it.
+   */
   get highWatermark(): number {
     return this.#highWatermark
   }
@@ -45,27 +48,27 @@ export class Watermarks {
     return this.#logEndOffset
   }
 
-  /** The log grew by an append: offsets are dense, so an append starts where the last one ended. */
+  /** Records an append. Offsets are contiguous, so it must start where the previous append ended. */
   appended(baseOffset: number, endOffset: number): void {
     assert(baseOffset === this.#logEndOffset, "an append must start at the log end offset")
     assert(endOffset > baseOffset && Number.isSafeInteger(endOffset), "an append must hold at least one offset")
     this.#logEndOffset = endOffset
   }
 
-  /** The log was cut: only above the high watermark. */
+  /** Records a truncation, which must not go below the high watermark. */
   truncated(endOffset: number): void {
-    assert(endOffset >= this.#highWatermark, "a truncation must not cut below the high watermark")
+    assert(endOffset >= this.#highWatermark, "a truncation must not go below the high watermark")
     assert(endOffset <= this.#logEndOffset, "a truncation must not extend the log")
     this.#logEndOffset = endOffset
     if (this.#firstUnstableOffset >= endOffset) this.#firstUnstableOffset = -1
   }
 
   /**
-   * The log was cut across the marker of an unclean election: the high watermark falls with it. The one exception to "never
-   * falls" (replication rule 21); the caller has asserted that there is such a marker.
+   * Records a truncation across an unclean election, which also lowers the high watermark (rule 21). The caller has
+   * asserted that there was such an election.
    */
   truncatedUncleanly(endOffset: number): void {
-    assert(endOffset >= this.#logStartOffset, "a log that is cut before its start is reset")
+    assert(endOffset >= this.#logStartOffset, "a log must be reset, not truncated, before its start")
     if (this.#highWatermark > endOffset) {
       this.#highWatermark = endOffset
       this.#lastStableOffset = Math.min(this.#lastStableOffset, endOffset)
@@ -74,7 +77,10 @@ export class Watermarks {
     this.#check()
   }
 
-  /** The whole log was dropped and begins anew, empty, at `offset` (replication rule 7); below its high watermark only uncleanly. */
+  /**
+   * Records that the log was dropped and restarts empty at `offset` (rule 7). Only an unclean reset may go below the
+   * high watermark.
+   */
   reset(offset: number, unclean: boolean): void {
     assert(unclean || offset >= this.#highWatermark, "a reset must not fall below the high watermark")
     this.#logStartOffset = offset
@@ -85,7 +91,10 @@ export class Watermarks {
     this.#check()
   }
 
-  /** A quorum holds everything below `offset`. Returns whether the high watermark moved; a late, lower value is no news. */
+  /**
+   * Records that a quorum has everything below `offset`. Returns whether the high watermark moved; a lower value is
+   * ignored.
+   */
   committed(offset: number): boolean {
     assert(offset <= this.#logEndOffset, "the high watermark must not pass the log end offset")
     if (offset <= this.#highWatermark) return false
@@ -94,14 +103,14 @@ export class Watermarks {
     return true
   }
 
-  /** The oldest open transaction changed; -1 when none is open. */
+  /** Sets the first offset of the oldest open transaction, or -1 if none is open. */
   unstableFrom(offset: number): void {
     assert(offset === -1 || offset <= this.#logEndOffset, "a transaction must start inside the log")
     this.#firstUnstableOffset = offset
     this.#settleStable()
   }
 
-  /** Records below `offset` are gone. Returns whether the log start moved. */
+  /** Advances the log start to `offset`, and returns whether it moved. */
   startsAt(offset: number): boolean {
     if (offset <= this.#logStartOffset) return false
     assert(offset <= this.#highWatermark, "the log start offset must not pass the high watermark")

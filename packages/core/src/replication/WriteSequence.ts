@@ -1,11 +1,13 @@
 /**
- * The numbers of a replica's writes, and how much of its log is durable.
+ * Numbers a replica's writes, and tracks how much of its log is durable.
  *
- * `durablePosition` is the end of the prefix of the log *as it stands* that would be there after a crash. A cut lowers what the
- * writes before it will make durable: data that was cut is never acknowledged, even when its own write completes later.
- * Promises wait here for their answer; their position is the log end at their place in the order (rule 10).
+ * `durablePosition` is the end of the prefix of the *current* log that would survive a crash. A truncation lowers the
+ * positions of all earlier pending writes, so truncated data is never acknowledged, even if its write completes later.
+ * Promises also wait here until they are durable; the position in the response is the log end when the promise was
+ * enqueued (rule 10).
  *
- * Bounded: beyond `PENDING_MAX` a write shares the entry of the one before it, so that both become durable together.
+ * The queue is bounded. Beyond `PENDING_MAX`, a write shares the previous write's entry, and both become durable
+ * together.
  */
 
 import { assert } from "../base/Assert.ts"
@@ -23,7 +25,7 @@ const NO_ANSWERS: ReadonlyArray<PromiseAnswer> = []
 
 interface PendingWrite {
   sequence: number
-  /** The log's end by this write, lowered by later cuts. */
+  /** The log end after this write, lowered by any later truncation. */
   position: Point
   promise: PromiseAnswer | undefined
 }
@@ -34,7 +36,7 @@ export class WriteSequence {
   #durablePosition: Point
   readonly #pending: Array<PendingWrite> = []
 
-  /** Writes are numbered from beyond `last`. */
+  /** Writes are numbered from `last + 1`. */
   constructor(recovered: Point, last = 0) {
     this.#last = last
     this.#durable = last
@@ -54,7 +56,7 @@ export class WriteSequence {
     return this.#pending.length
   }
 
-  /** Numbers a write after which the log ends at `position`. */
+  /** Returns the sequence number for a new write, after which the log ends at `position`. */
   enqueue(position: Point, promise: PromiseAnswer | undefined): number {
     this.#last++
     const newest = this.#pending.at(-1)
@@ -68,31 +70,36 @@ export class WriteSequence {
     return this.#last
   }
 
-  /** A promise that is held already is asked for again: true when all that it depends on is durable and it may be answered now. */
+  /**
+   * Handles a repeated request for the current promise. Returns true if all writes are durable, so that the caller can
+   * respond now. Otherwise queues the response.
+   */
   askAgain(promise: PromiseAnswer): boolean {
     const newest = this.#pending.at(-1)
     if (newest === undefined) return true
     assert(
       newest.promise === undefined || newest.promise.epoch <= promise.epoch,
-      "promises must rise in the order of writes"
+      "promises must increase in write order"
     )
     newest.promise = promise
     return false
   }
 
-  /** The log is cut at `to`; the cut itself is enqueued by the caller. */
+  /** Records a truncation to `to`. The caller enqueues the truncation's own write. */
   cut(to: Point): void {
     for (const write of this.#pending) write.position = minPoint(write.position, to)
     this.#durablePosition = minPoint(this.#durablePosition, to)
   }
 
-  /** The log is dropped: nothing of it is durable until the reset is. */
+  /** Records that the log was dropped. None of it counts as durable until the reset is durable. */
   drop(): void {
     for (const write of this.#pending) write.position = NOWHERE
     this.#durablePosition = NOWHERE
   }
 
-  /** Everything up to `sequence` is durable. Returns the promises that may be answered, in their order. */
+  /**
+   * Records that all writes up to `sequence` are durable. Returns the promise responses that may now be sent, in order.
+   */
   durable(sequence: number): ReadonlyArray<PromiseAnswer> {
     assert(sequence <= this.#last, "a write must be made before it is durable")
     if (sequence <= this.#durable) return NO_ANSWERS
@@ -104,7 +111,7 @@ export class WriteSequence {
       count++
       assert(
         comparePoints(write.position, this.#durablePosition) >= 0,
-        "the durable position must not move back but by a cut"
+        "the durable position must not decrease except by truncation"
       )
       this.#durablePosition = write.position
       if (write.promise !== undefined) answers = [...answers, write.promise]

@@ -1,27 +1,28 @@
 /**
- * The bytes of the write-ahead log: blocks of frames.
+ * The on-disk format of the write-ahead log: blocks of WAL records.
  *
- * A block is what one write and one sync make durable. It starts at a multiple of 512 bytes, so that a torn write of it
- * cannot touch a sector of the block before, and never crosses the end of a chunk. All numbers are little endian:
+ * A block is the unit of one write and one sync. It starts at a multiple of 512 bytes, so that a torn write cannot
+ * touch a sector of the previous block, and it never crosses the end of a chunk. All numbers are little-endian:
  * ```
- *  0 crc u32             of everything from 4 to the block's end, but for the parts named below
+ *  0 crc u32             covers byte 4 to the end of the block, except the parts described below
  *  4 magic u32           "CWAL"
  *  8 version u16 = 1     10 flags u16: 1 = clean stop, the log ends here on purpose
  * 12 chunkLog2 u8        13 segmentChunks u8        14 zero u16
- * 16 sequence u64        +1 with each block, for ever
- * 24 durableSequence u64 the last block known durable when this one was written
- * 32 address u64         where this block lies: a recycled file's old blocks name another place
- * 40 length u32          with this header
- * 44 frames u32          48 previousCrc u32: of the block before     52 zero u32
- * 56 salt u64            random, one a start of the node
- * 64 frames              kind u8, stream u32, length u32, payload verbatim
+ * 16 sequence u64        increases by 1 with each block, and is never reset
+ * 24 durableSequence u64 the last block known to be durable when this block was written
+ * 32 address u64         this block's position in the log; old blocks in a recycled file have a different address
+ * 40 length u32          including this header
+ * 44 record count u32    48 previousCrc u32: the CRC of the previous block     52 zero u32
+ * 56 salt u64            random, new at each start of the node
+ * 64 records             each: kind u8, stream id u32 (the log id), length u32, payload verbatim
  * ```
- * **What the CRC-32 leaves out.** A Batch frame of 2 KiB or more is covered up to the end of its batch header (61 bytes); the
- * records behind are proven by the batch's own CRC-32C, which stands in the covered header. Checking them twice cost a third
- * of the throughput at 1 MiB. So a block is valid when its CRC fits *and* every batch it left out fits its own, and
- * `previousCrc` still binds a block to all bytes of the block before.
+ * **Bytes excluded from the CRC-32.** For a Batch record of 2 KiB or more, the CRC covers only the batch header (61
+ * bytes). The rest is protected by the batch's own CRC-32C, which is part of that header. Checksumming it twice cost a
+ * third of the throughput with 1 MiB batches. A block is therefore valid if its CRC matches *and* every excluded batch
+ * matches its own CRC. `previousCrc` still ties a block to every byte of the previous block.
  *
- * Functions over bytes that others own; nothing is allocated but views for the checksums. Scanning is in `Scanner.ts`.
+ * These functions work on buffers that the caller owns, and allocate only views for the checksums. `Scanner.ts` reads
+ * the log back.
  */
 import { assert } from "../base/Assert.ts"
 
@@ -39,21 +40,24 @@ export const FrameKind = {
 } as const
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind]
 
-/** "CWAL" in the order of the bytes. */
+/** "CWAL" as a little-endian integer. */
 export const MAGIC = 0x4c415743
 export const VERSION = 1
 export const CLEAN_STOP = 1
 export const BLOCK_HEADER_BYTES = 64
 export const FRAME_HEADER_BYTES = 9
 export const BLOCK_ALIGNMENT = 512
-/** Kept free of payload in a chunk, so that the largest frame always finds room for headers in an empty one. */
+/** The space reserved for headers in a chunk, so that the largest record always fits in an empty chunk. */
 export const CHUNK_OVERHEAD_BYTES = 4096
 
-/** From this length on a Batch frame is covered by the block's CRC only up to its batch header. */
+/** The length from which the block's CRC covers only the header of a Batch record. */
 export const BATCH_COVERED_WHOLE_BELOW = 2048
 export const BATCH_HEADER_BYTES = 61
 
-/** Powers of two and small counts, so that they fit in each block and a log of other sizes is refused by name. */
+/**
+ * The chunk and segment sizes. A power of two and a small count fit in every block header, so a log with other sizes is
+ * rejected with a clear error.
+ */
 export interface Geometry {
   readonly chunkBytes: number
   readonly segmentChunks: number
@@ -65,9 +69,9 @@ export const alignUp = (address: number) => Math.ceil(address / BLOCK_ALIGNMENT)
 
 export function assertGeometry(geometry: Geometry): void {
   const { chunkBytes, segmentChunks } = geometry
-  assert(chunkBytes >= 8192 && 2 ** Math.log2(chunkBytes) === chunkBytes, "a WAL chunk is a power of two >= 8 KiB")
-  assert(Number.isInteger(Math.log2(chunkBytes)) && chunkBytes <= 2 ** 30, "a WAL chunk is a power of two <= 1 GiB")
-  assert(Number.isInteger(segmentChunks) && segmentChunks >= 1 && segmentChunks <= 255, "1 to 255 chunks a segment")
+  assert(chunkBytes >= 8192 && 2 ** Math.log2(chunkBytes) === chunkBytes, "the WAL chunk size must be a power of two >= 8 KiB")
+  assert(Number.isInteger(Math.log2(chunkBytes)) && chunkBytes <= 2 ** 30, "the WAL chunk size must be a power of two <= 1 GiB")
+  assert(Number.isInteger(segmentChunks) && segmentChunks >= 1 && segmentChunks <= 255, "a WAL segment must have 1 to 255 chunks")
 }
 
 export interface BlockHeader {
@@ -111,7 +115,7 @@ const setUint64 = (view: DataView, at: number, value: number) => {
 
 const getUint64 = (view: DataView, at: number) => view.getUint32(at, true) + view.getUint32(at + 4, true) * TWO_32
 
-/** Everything but the CRC, which is computed over the result. */
+/** Writes every header field except the CRC, which is computed over the result. */
 export function encodeHeader(view: DataView, at: number, header: BlockHeader): void {
   assert(header.sequence > header.durableSequence, "a block cannot be durable before it is written")
   view.setUint32(at + 4, MAGIC, true)
@@ -165,16 +169,16 @@ export const frameStream = (bytes: Uint8Array, at: number) =>
 export const frameLength = (bytes: Uint8Array, at: number) =>
   (bytes[at + 5]! | (bytes[at + 6]! << 8) | (bytes[at + 7]! << 16) | (bytes[at + 8]! << 24)) >>> 0
 
-/** Whether the block's CRC stops at the batch header of such a frame. */
+/** Returns whether the block's CRC covers only the batch header of such a record. */
 export const leavesOut = (kind: number, length: number) =>
   kind === FrameKind.Batch && length >= BATCH_COVERED_WHOLE_BELOW
 
-/** zlib's CRC-32; `seed` is the CRC of the bytes before. */
+/** zlib's CRC-32. `seed` is the CRC of the preceding bytes. */
 export type Crc32 = (bytes: Uint8Array, seed?: number) => number
 
 /**
- * The CRC of the block at `bytes[start, end)`. `gaps` holds `gapCount` pairs (from, to): the record bytes that are left
- * out, ascending.
+ * Computes the CRC of the block at `bytes[start, end)`. `gaps` holds `gapCount` ascending (from, to) pairs, the byte
+ * ranges to exclude.
  */
 export function blockCrc(
   bytes: Uint8Array,

@@ -1,20 +1,22 @@
 /**
- * Reads a write-ahead log back: the longest valid prefix of blocks, and whether what follows it is a torn tail or damage.
+ * The write-ahead log scanner. It finds the longest valid chain of blocks, and decides whether the data after it is a
+ * torn tail or corruption.
  *
- * **The chain.** The first block of the lowest segment begins it. Each further block must carry the next sequence, the CRC of
- * the block before, its own address, and bytes that fit its checksums. It follows at the next multiple of 512, or, where the
- * writer left a gap, at the start of the next chunk, or at the start of a later segment. Nothing else continues the chain,
- * so neither old blocks of a recycled file nor blocks behind a hole (rule 32) are ever read.
+ * **The chain.** It starts with the first block of the lowest segment. Each further block must have the next sequence
+ * number, the previous block's CRC, its own address, and valid checksums. It starts at the next multiple of 512 or, if
+ * the writer left a gap, at the start of the next chunk or of a later segment. Nothing else continues the chain, so old
+ * blocks in a recycled file and blocks after a hole (rule 32) are never replayed.
  *
- * **Torn or damaged (rule 33).** Behind the end of the chain valid blocks may lie: those of a second flight whose first was
- * torn. If one of them, or one that follows it, names the missing block as durable, then the missing one was once on disk:
- * that is damage, never a tail to cut. Blocks behind are found by their magic, address and checksums, and count only with
- * the salt of the last start or of a block at the start of a chunk, where no payload can stand: else a client could forge
- * one inside a record.
- * **Limit** the last block, or the last two that were in flight together, cannot be told from a torn tail: nothing behind
- * them says that they were durable.
+ * **Torn tail or corruption (rule 33).** Valid blocks can follow the end of the chain if two group commits were in
+ * flight and the first was torn. But if any later block reports the missing block as durable, the missing block was
+ * once on disk. That is corruption, and the log must not be truncated. Later blocks are found by their magic, address
+ * and checksums. To stop a client from forging a block inside a record, they count only if they have a trusted salt:
+ * the salt of the last start, or of a block at the start of a chunk, where no payload can be.
  *
- * Pure: bytes come through `LogSource`, a chunk at a time; memory is a few numbers a chunk.
+ * **Limit.** Corruption in the last block, or in the last two if they were in flight together, is indistinguishable
+ * from a torn tail, because no later block reports them as durable.
+ *
+ * The scanner is pure. It reads one chunk at a time through `LogSource`, and keeps only a few numbers per chunk.
  */
 import { crc32c } from "../base/Crc32c.ts"
 import {
@@ -40,13 +42,13 @@ import {
 } from "./Block.ts"
 
 export interface LogSource {
-  /** Sequences of the segment files, ascending. */
+  /** The sequence numbers of the segment files, ascending. */
   readonly segments: ReadonlyArray<number>
-  /** The first bytes of a chunk, enough for a block header; fewer when the file ends before. */
+  /** Reads the first bytes of a chunk, enough for a block header. Returns fewer if the file ends first. */
   readonly peek: (segment: number, chunk: number) => Uint8Array
-  /** All bytes of a chunk, fewer when the file ends in it. Valid until the next call. */
+  /** Reads a whole chunk, or less if the file ends in it. The result is valid until the next call. */
   readonly chunk: (segment: number, chunk: number) => Uint8Array
-  /** The salt of the last start, if it is known from elsewhere. */
+  /** The salt of the last start, if it is known from another source. */
   readonly salt?: Salt | undefined
 }
 
@@ -55,7 +57,7 @@ export interface Salt {
   readonly high: number
 }
 
-/** Blocks that follow each other without a gap: addresses [start, end), `end` not aligned. */
+/** A run of contiguous blocks at addresses [start, end). `end` is not aligned. */
 export interface Run {
   readonly start: number
   readonly end: number
@@ -64,43 +66,49 @@ export interface Run {
 export interface ScannedLog {
   readonly _tag: "Log"
   readonly runs: ReadonlyArray<Run>
-  /** The last block's; 0 and 0 for an empty log. */
+  /** The sequence number and CRC of the last block. Both are 0 for an empty log. */
   readonly lastSequence: number
   readonly lastCrc: number
-  /** The last block says that the log ended on purpose. */
+  /** Whether the last block marks a clean shutdown. */
   readonly cleanStop: boolean
-  /** What an unfinished block at the end claims to be long. */
+  /** The length that an incomplete last block claims to have. */
   readonly tornBytes: number
   /**
-   * The last blocks, at most two, that nothing behind them says were synced. What was read may stand in the page cache
-   * only: write these again and sync before anybody acts on them.
+   * The last blocks, at most two, that no later block reports as synced. They may exist only in the page cache, so
+   * rewrite and sync them before acting on them.
    */
   readonly unproven: ReadonlyArray<Run>
   /**
-   * The same of each start of the node: at most two blocks each. What they say of other files may never have reached those.
+   * The unproven blocks of every run of the node, at most two per run. The writes to other files that they describe may
+   * never have reached the disk.
    */
   readonly unprovenOfAll: ReadonlyArray<Run>
-  /** The blocks that hold metadata or votes, one run each: few among the records of a busy node. */
+  /**
+   * The blocks that hold metadata or votes, one run per block. On a busy node they are a small fraction of all blocks.
+   */
   readonly metadataBlocks: ReadonlyArray<Run>
 }
 
-/** `reason` is a whole sentence without its place, which is `segment` and `position`. */
+/** A corrupt log. `reason` is a complete sentence without the location, which is in `segment` and `position`. */
 export interface DamagedLog {
   readonly _tag: "Damaged"
   readonly segment: number
   readonly position: number
   readonly reason: string
-  /** The block is of another version or geometry, so it may be intact. */
+  /** Set if the block has another version or geometry, so it may be intact. */
   readonly isForeign?: true
 }
 
-/** What stands at a place: nothing of this log, a whole block, an unfinished or damaged one, or one of a foreign format. */
+/**
+ * The result of inspecting a position: no block of this log, a valid block, an incomplete or corrupt block, or a block
+ * in another format.
+ */
 export type Verdict = "absent" | "valid" | "broken" | "version" | "geometry"
 
-/** Looks at single blocks. Holds the last header it saw and its scratch; not shared between scans. */
+/** Validates single blocks. It holds the last header read and scratch space, so it must not be shared between scans. */
 export class BlockReader {
   readonly header: BlockHeader = emptyHeader()
-  /** The last block that was walked through has such frames. */
+  /** Whether the last block inspected has metadata or vote records. */
   hasMetadata = false
   readonly #geometry: Geometry
   readonly #chunkLog2: number
@@ -113,7 +121,10 @@ export class BlockReader {
     this.#crc32 = crc32
   }
 
-  /** The block at `bytes[at]`, which is where `address` lies; `bytes` reaches at most to the end of its chunk. */
+  /**
+   * Validates the block at `bytes[at]`, whose log address is `address`. `bytes` must not extend past the end of the
+   * chunk.
+   */
   look(bytes: Uint8Array, at: number, address: number): Verdict {
     const verdict = this.lookAtHeader(bytes, at, address)
     if (verdict !== "valid") return verdict
@@ -129,15 +140,16 @@ export class BlockReader {
     return "valid"
   }
 
-  /** The same for the header alone: it may claim a block that is not there. */
+  /** Validates only the header. The rest of the block may still be missing. */
   lookAtHeader(bytes: Uint8Array, at: number, address: number): Verdict {
     if (at + BLOCK_HEADER_BYTES > bytes.length) return "absent"
-    // Whoever searches a chunk asks at each of its sectors, and hardly one holds a header.
+    // Fast path: a search checks every sector of a chunk, and very few hold a header.
     if (bytes[at + 4] !== (MAGIC & 0xff)) return "absent"
     const view = new DataView(bytes.buffer, bytes.byteOffset + at, BLOCK_HEADER_BYTES)
     if (view.getUint32(4, true) !== MAGIC) return "absent"
     decodeHeader(view, 0, this.header)
-    // A header lies in one sector, so it is never half written: of two versions or sizes one must be another program's.
+    // A header fits in one sector, so it is never half written. A different version or geometry must therefore come
+    // from another program.
     if (this.header.version !== VERSION) return this.header.address === address ? "version" : "absent"
     if (this.header.chunkLog2 !== this.#chunkLog2 || this.header.segmentChunks !== this.#geometry.segmentChunks) {
       return "geometry"
@@ -145,7 +157,10 @@ export class BlockReader {
     return this.header.address === address ? "valid" : "absent"
   }
 
-  /** Checks that the frames fill the block exactly; notes what the CRC leaves out. -1 when they do not. */
+  /**
+   * Checks that the records fill the block exactly, and collects the ranges excluded from the CRC. Returns their count,
+   * or -1 if the check fails.
+   */
   #walk(bytes: Uint8Array, start: number, end: number, frames: number): number {
     let at = start
     let gapCount = 0
@@ -168,13 +183,13 @@ export class BlockReader {
   }
 }
 
-/** A whole record batch of format 2 at [start, end) that fits its CRC-32C. */
+/** Returns whether [start, end) is a complete v2 record batch with a valid CRC-32C. */
 function batchFits(bytes: Uint8Array, start: number, end: number): boolean {
   const view = new DataView(bytes.buffer, bytes.byteOffset + start, BATCH_HEADER_BYTES)
   return view.getInt32(8) + 12 === end - start && view.getUint32(17) === crc32c(bytes, start + 21, end)
 }
 
-/** Visits the frames of one valid block; `at` is the place of the payload in `bytes`. */
+/** Visits the records of a valid block. `at` is the position of the payload in `bytes`. */
 export function visitFrames(
   bytes: Uint8Array,
   start: number,
@@ -200,22 +215,22 @@ class LogScan {
   readonly #segmentBytes: number
   readonly #reader: BlockReader
   readonly #runs: Array<Run> = []
-  /** Of the last block taken. */
+  /** The sequence number, CRC and clean-stop flag of the last block in the chain. */
   #sequence = 0
   #crc = 0
   #clean = false
-  /** Where the next block would stand. */
+  /** The address at which the next block would start. */
   #end: number
-  /** Salts that cannot be forged. */
+  /** The trusted salts, read from places where a client cannot forge a block. */
   readonly #salts = new Set<string>()
   #tornBytes = 0
-  /** The last two blocks, the newer one last. */
+  /** The last two blocks, oldest first. */
   #lastTwo: Array<Run & { readonly sequence: number }> = []
   #durable = 0
   #salt = ""
   readonly #unprovenOfAll: Array<Run> = []
   readonly #metadataBlocks: Array<Run> = []
-  /** The lowest number that the block behind the end can have had, once that is known. */
+  /** The lowest possible sequence number of the first missing block, once known. */
   #missing = 0
   #damage: DamagedLog | undefined
 
@@ -257,7 +272,7 @@ class LogScan {
     return this.#lastTwo.filter((block) => block.sequence > this.#durable)
   }
 
-  /** Follows the chain through one chunk. False when the chunk's first block does not continue it. */
+  /** Follows the chain through one chunk. Returns false if the chunk's first block does not continue the chain. */
   #scanChunk(segment: number, chunk: number): boolean {
     const base = segment * this.#segmentBytes + chunk * this.#chunkBytes
     const verdict = this.#reader.lookAtHeader(this.#source.peek(segment, chunk), 0, base)
@@ -276,7 +291,7 @@ class LogScan {
     return true
   }
 
-  /** Takes the block at `at` into the chain if it continues it. */
+  /** Adds the block at `at` to the chain if it is the next block. */
   #take(bytes: Uint8Array, at: number, address: number): boolean {
     const verdict = this.#reader.look(bytes, at, address)
     const { header } = this.#reader
@@ -284,7 +299,8 @@ class LogScan {
     this.#tornBytes = verdict === "broken" && continues ? Math.min(header.length, this.#chunkBytes - at) : 0
     if (verdict !== "valid" || !continues) return false
     const salt = saltOf(header.saltLow, header.saltHigh)
-    // A start takes what it found for durable, and that is true of the log only.
+    // After a restart, the node reports the blocks that it found as durable. That holds for the WAL, but not for the
+    // files that they describe.
     if (salt !== this.#salt) this.#unprovenOfAll.push(...this.#unproven())
     this.#salt = salt
     this.#sequence = header.sequence
@@ -298,20 +314,26 @@ class LogScan {
     return true
   }
 
-  /** Whether the header just read is the chain's next: its first stands at the start of the lowest segment. */
+  /**
+   * Returns whether the header just read is next in the chain. The first block must be at the start of the lowest
+   * segment.
+   */
   #continues(): boolean {
     const { header } = this.#reader
     if (this.#sequence === 0) return header.address === this.#end
     return header.sequence === this.#sequence + 1 && header.previousCrc === this.#crc
   }
 
-  /** Looked for at the start of chunks only: another program's first block stands there, and no payload does. */
+  /**
+   * Reports a block in another format. Only the start of a chunk is checked: another program's first block would be
+   * there, and no payload can be.
+   */
   #foreign(verdict: "version" | "geometry", address: number): DamagedLog {
     const { header } = this.#reader
     const reason =
       verdict === "version"
-        ? `A block has format version ${header.version}, this program knows version ${VERSION}.`
-        : `A block was written with ${header.segmentChunks} chunks of 2^${header.chunkLog2} bytes a segment, this node is set to ${this.#chunks} of ${this.#chunkBytes} bytes.`
+        ? `A block has format version ${header.version}, but this program supports only version ${VERSION}.`
+        : `A block was written with ${header.segmentChunks} chunks of 2^${header.chunkLog2} bytes per segment, ` + `but this node is configured for ${this.#chunks} chunks of ${this.#chunkBytes} bytes.`
     return { ...this.#damaged(address, reason), isForeign: true }
   }
 
@@ -321,9 +343,9 @@ class LogScan {
   }
 
   /**
-   * Looks behind the end of the chain for a block that names more than the chain as durable. The missing block stood at the
-   * end or, behind a gap, at the start of the next chunk or of the next segment, so these are searched whole; any other chunk
-   * counts only if its start belongs to this log.
+   * Searches after the end of the chain for a block that reports a missing block as durable. The missing block was
+   * either at the end of the chain or, after a gap, at the start of the next chunk or segment, so those chunks are
+   * always searched. Any other chunk is searched only if its first block belongs to this log.
    */
   #searchBehind(): void {
     if (this.#sequence > 0) this.#missing = this.#sequence + 1
@@ -349,7 +371,10 @@ class LogScan {
     }
   }
 
-  /** A whole block behind the end. Where the chain is empty, the first one found bounds the missing one's number. */
+  /**
+   * Evaluates a valid block after the end of the chain. If the chain is empty, the first block found bounds the missing
+   * block's sequence number.
+   */
   #weigh(place: number): void {
     const { header } = this.#reader
     if (place !== 0 && this.#salts.size > 0 && !this.#salts.has(saltOf(header.saltLow, header.saltHigh))) return
@@ -357,7 +382,7 @@ class LogScan {
     if (header.durableSequence < this.#missing) return
     this.#damage = this.#damaged(
       this.#end,
-      `Block ${this.#missing} cannot be read, but block ${header.sequence}, written later, says that it was on disk. Cutting the log here would lose acknowledged data.`
+      `Block ${this.#missing} cannot be read, but the later block ${header.sequence} shows that it was on ` + "disk. Truncating the log here would lose acknowledged data."
     )
   }
 }
