@@ -94,7 +94,10 @@ export interface ProducerCheck {
 const ACCEPTED: ProducerCheck = { errorCode: ErrorCode.NONE, duplicate: undefined }
 const FENCED: ProducerCheck = { errorCode: ErrorCode.INVALID_PRODUCER_EPOCH, duplicate: undefined }
 const OUT_OF_ORDER: ProducerCheck = { errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, duplicate: undefined }
-/** librdkafka and the Java client abort and bump their epoch on this code. OUT_OF_ORDER_SEQUENCE_NUMBER is fatal in librdkafka. */
+/**
+ * librdkafka and the Java client abort and bump their epoch on this code. OUT_OF_ORDER_SEQUENCE_NUMBER would be fatal
+ * in librdkafka.
+ */
 const SEQUENCE_REUSED: ProducerCheck = { errorCode: ErrorCode.UNKNOWN_PRODUCER_ID, duplicate: undefined }
 const TOO_MANY: ProducerCheck = { errorCode: ErrorCode.POLICY_VIOLATION, duplicate: undefined }
 

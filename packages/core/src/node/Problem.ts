@@ -1,4 +1,7 @@
-/** A condition on one node that an operator should know about. It lasts until the component that reported it clears it. */
+/**
+ * Node problems: conditions that an operator should know about. A problem lasts until the component that reported it
+ * clears it.
+ */
 
 /**
  * The kinds of problems:

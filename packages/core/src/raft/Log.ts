@@ -51,7 +51,10 @@ export class RaftLog {
   #appliedBytes = 0
   #snapshotBytes = 0
   readonly #marks = new ByteMarks()
-  /** An entry that this directory acknowledged and then lost, as a leader has proven. Elections treat the log as if it had the entry. */
+  /**
+   * An entry that this directory acknowledged and then lost, as a leader has proven. Elections treat the log as if it
+   * still had the entry.
+   */
   forgotten: EntryId | undefined = undefined
 
   constructor(snapshot: SnapshotPoint) {

@@ -78,8 +78,8 @@ describe("LeaderEpochs", () => {
     expect(epochs.toPairs()).toEqual([1, 0, 3, 10])
     epochs.truncateToPoint(1, 5)
     expect(epochs.toPairs()).toEqual([1, 0])
-    expect(() => epochs.truncateToPoint(2, 5)).toThrow("a place that it holds")
-    expect(() => of(1, 0, 3, 10).truncateToPoint(3, 9)).toThrow("before the epoch begins")
+    expect(() => epochs.truncateToPoint(2, 5)).toThrow("a position that it contains")
+    expect(() => of(1, 0, 3, 10).truncateToPoint(3, 9)).toThrow("before the start of the given epoch")
   })
 
   it("gives what it forgets to the oldest epoch that is left", () => {

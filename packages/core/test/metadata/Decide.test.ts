@@ -55,7 +55,7 @@ const assigned = (...replicas: ReadonlyArray<ReadonlyArray<number>>): Partial<To
 describe("placement", () => {
   const brokers = (...ids: ReadonlyArray<number>) => ids.map((nodeId) => ({ nodeId, rack: null }))
 
-  it("is round-robin: three partitions on three nodes (R8)", () => {
+  it("is round-robin: three partitions on three nodes", () => {
     expect(place(brokers(2, 1, 3), 3, 3, 0).map(({ replicas }) => replicas)).toEqual([
       [1, 2, 3],
       [2, 3, 1],
@@ -132,7 +132,7 @@ describe("placement", () => {
 })
 
 describe("creating a topic", () => {
-  it("carries partition, replicas, leader and in-sync set in one command (R7)", () => {
+  it("carries partition, replicas, leader and in-sync set in one command", () => {
     const decision = decide({ numPartitions: 3, replicationFactor: 3 }, three)
     expect(Result.isSuccess(decision) && decision.success.partitions).toEqual([
       { replicas: [1, 2, 3], isr: [1, 2, 3], leader: 1 },

@@ -66,7 +66,7 @@ it("continues from the incomplete copy of a learner, and waits for a learner tha
 it("waits for nodes of an earlier release, except for the removed one", () => {
   const image = after(clusterWith([1]), register(1, 1, "d1", true), ...remove(1))
   expect(commandOf(image).node).not.toBe(1)
-  expect(refusalOf(after(image, register(2, 1, "d2", true)))).toContain("Upgrade these nodes first")
+  expect(refusalOf(after(image, register(2, 1, "d2", true)))).toContain("must be upgraded first")
 })
 
 it("suggests an unclean election only for a replica that has not failed", () => {

@@ -63,7 +63,7 @@ describe("snapshots", () => {
     )
   })
 
-  it("replay of the encoded log gives the state of the applied one (R19)", () => {
+  it("replay of the encoded log gives the state of the applied one", () => {
     fc.assert(
       fc.property(commands, (list) => {
         const logged = list.map(encodeCommand).map((bytes) => decodeCommand(bytes))
@@ -200,9 +200,9 @@ describe("command bytes", () => {
   })
 
   it("of a newer version or an unknown tag are refused with a sentence", () => {
-    expect(() => decodeCommand(pack([4, 2, null]))).toThrow(/version 2 of the metadata command 4.*start the newer one/)
+    expect(() => decodeCommand(pack([4, 2, null]))).toThrow(/version 2 of metadata command 4.*Run a newer version/)
     expect(() => decodeCommand(pack([99, 1, null]))).toThrow(/the command 99/)
-    expect(() => decodeCommand(pack([7, 1, null, []]))).toThrow(/version 1 of the metadata command 7.*no longer read/)
+    expect(() => decodeCommand(pack([7, 1, null, []]))).toThrow(/version 1 of metadata command 7.*no longer supported/)
   })
 
   // The format on disk. A change here breaks every data directory: add a version instead.

@@ -56,7 +56,7 @@ describe("a frame", () => {
   it("is refused when a batch is cut, grows, or is of a later epoch than its leader's", () => {
     const whole = batchAt(5, 3)
     for (const length of [0, 12, 60, whole.data.length - 1]) {
-      expect(frameProblem(frame({ ...whole, data: whole.data.subarray(0, length) }))).toContain("is not whole")
+      expect(frameProblem(frame({ ...whole, data: whole.data.subarray(0, length) }))).toContain("is incomplete")
     }
     expect(frameProblem(frame({ ...whole, endOffset: 8 }))).toContain("from 5 to 7")
     expect(frameProblem(frame(batchAt(5, 4)))).toContain("epoch 4")

@@ -107,7 +107,7 @@ describe("invariants", () => {
     expect(() => log.commitTo(1)).toThrow("never fall")
     expect(() => log.commitTo(4)).toThrow("end of the log")
     expect(() => log.append(entry(5, 2))).toThrow("follow")
-    expect(() => log.append(entry(4, 1))).toThrow("terms must not fall")
+    expect(() => log.append(entry(4, 1))).toThrow("terms must not decrease")
     expect(() => log.appliedTo(3)).toThrow("committed")
   })
 
