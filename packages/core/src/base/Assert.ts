@@ -1,8 +1,8 @@
 /**
- * Assertions of what must hold, on in production.
+ * Assertions for invariants. They stay enabled in production.
  *
- * A failed assertion is a defect of this program, never of a client's input: bad input is answered by value (`ErrorCode`,
- * `Result`). The message is a sentence that names the broken rule.
+ * A failed assertion is a bug in this program, never a fault in client input: bad input is reported as a value
+ * (`ErrorCode`, `Result`). The message states the invariant that was violated.
  */
 export class AssertionError extends Error {
   override readonly name = "AssertionError"
@@ -12,7 +12,7 @@ export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message)
 }
 
-/** For the default branch of a switch over a union that the compiler has proven complete. */
+/** Marks the default branch of a switch that the compiler has proven exhaustive. */
 export function unreachable(value: never): never {
   throw new AssertionError(`unexpected value ${String(value)}`)
 }

@@ -1,11 +1,12 @@
 /**
- * Big-endian integers, comparison and joining over `Uint8Array`.
+ * Byte helpers for `Uint8Array`: big-endian integers, comparison and concatenation.
  *
- * Everything is a plain function over (bytes, position): no view object is made, so a header can be read in place from a
- * receive buffer. Callers check lengths first; a position outside the array reads as zero bytes and writes nothing.
+ * These are plain functions of (bytes, position) that create no view object, so a header can be read in place from a
+ * receive buffer. Callers check lengths first: out of bounds, a read returns zero bytes and a write does nothing.
  *
- * int64 is a `number` made of two 32-bit halves. It is exact up to 2^53; beyond that (a client's Long.MAX timestamp) it is
- * rounded to the nearest double, which keeps comparisons with sane bounds right. Writing asserts a safe integer.
+ * An int64 is a `number` built from two 32-bit halves. It is exact up to 2^53. Larger values (such as a client's
+ * Long.MAX timestamp) are rounded to the nearest double, so comparisons with reasonable bounds stay correct. Writes
+ * assert a safe integer.
  */
 import { assert } from "./Assert.ts"
 
@@ -32,7 +33,7 @@ export function readUint32(bytes: Uint8Array, pos: number): number {
 export function readInt64(bytes: Uint8Array, pos: number): number {
   const high = readInt32(bytes, pos)
   const low = readInt32(bytes, pos + 4)
-  // What fits 32 bits stays an integer to the runtime: a product would be a double, and every field that gets one a box.
+  // Keep 32-bit values as integers: multiplying would yield a double, which V8 boxes in every field that stores it.
   return high === low >> 31 ? low : high * TWO_32 + (low >>> 0)
 }
 
@@ -41,7 +42,7 @@ export function writeInt16(bytes: Uint8Array, pos: number, value: number): void 
   bytes[pos + 1] = value
 }
 
-/** Also for unsigned values: the low 32 bits are written. */
+/** Writes the low 32 bits, so it also works for unsigned values. */
 export function writeInt32(bytes: Uint8Array, pos: number, value: number): void {
   bytes[pos] = value >>> 24
   bytes[pos + 1] = value >>> 16
@@ -61,14 +62,14 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return true
 }
 
-/** Unsigned lexicographic order: negative, zero or positive. */
+/** Compares in unsigned lexicographic order. Returns a negative number, zero or a positive number. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length)
   for (let i = 0; i < length; i++) if (a[i] !== b[i]) return a[i]! - b[i]!
   return a.length - b.length
 }
 
-/** One fresh array with all the parts: for tests and cold paths, the hot path passes lists of slices on. */
+/** Copies all parts into a new array. Meant for tests and cold paths; the hot path passes lists of slices instead. */
 export function concatBytes(parts: ReadonlyArray<Uint8Array>): Uint8Array {
   let length = 0
   for (const part of parts) length += part.length
@@ -88,7 +89,7 @@ export function utf8Bytes(text: string): Uint8Array {
   return encoder.encode(text)
 }
 
-/** Malformed UTF-8 becomes U+FFFD, as in Java. */
+/** Decodes UTF-8. Malformed sequences become U+FFFD, as in Java. */
 export function utf8Text(bytes: Uint8Array, start = 0, end = bytes.length): string {
   return decoder.decode(start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end))
 }

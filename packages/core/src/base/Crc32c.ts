@@ -1,13 +1,13 @@
 /**
  * CRC-32C (Castagnoli), the checksum of Kafka's record batches.
  *
- * It is WebAssembly of our own (`Crc32cBank.ts`), so the package needs no native part.
- * Its memory is exported in regions: bytes that were received into a
- * region of `crcMemory` are checked where they lie, all others are copied through a small window. The memory comes in
- * banks, each an instance with a fixed memory of its own, made when the one before is used up: memory in one piece of 64 MiB
- * makes V8 collect garbage at once, in the middle of a start.
+ * The implementation is a small WebAssembly module (`Crc32cBank.ts`), so the package needs no native code. `crcMemory`
+ * hands out regions of the module's memory. Bytes received into such a region are checksummed in place; all other bytes
+ * are copied through a small window. The memory is divided into banks, each an instance with its own fixed-size memory,
+ * created when the previous bank is full. Allocating all 64 MiB at once would trigger a V8 garbage collection during
+ * startup.
  *
- * It deliberately knows nothing of batches; CRC-32 (IEEE) of the WAL is injected there by io.
+ * This module knows nothing about batches. The WAL uses CRC-32 (IEEE) instead, which the I/O layer injects.
  */
 import { assert } from "./Assert.ts"
 import { BANK_BYTES, CrcBank, OWN_BYTES } from "./Crc32cBank.ts"
@@ -16,13 +16,16 @@ const BANKS_MAX = 4
 const REGION_ALIGNMENT = 4096
 
 const banks = [new CrcBank()]
-/** In the newest bank. */
+/** The end of the allocated regions in the newest bank. */
 let regionsEnd = alignUp(OWN_BYTES)
 
-/** CRC-32C of `bytes[start, end)` as an unsigned number; `seed` is the CRC of what came before, for large data in pieces. */
+/**
+ * Returns the CRC-32C of `bytes[start, end)` as an unsigned number. To checksum data in chunks, pass the CRC of the
+ * preceding chunks as `seed`.
+ */
 export function crc32c(bytes: Uint8Array, start: number, end: number, seed = 0): number {
-  // A range outside `bytes` would silently check foreign memory.
-  assert(start >= 0 && start <= end && end <= bytes.length, "a CRC range must lie inside its bytes")
+  // A range outside `bytes` would silently checksum unrelated memory.
+  assert(start >= 0 && start <= end && end <= bytes.length, "a CRC range must be within the bounds of its array")
   const { buffer } = bytes
   for (let i = 0; i < banks.length; i++) {
     const bank = banks[i]!
@@ -32,12 +35,12 @@ export function crc32c(bytes: Uint8Array, start: number, end: number, seed = 0):
 }
 
 /**
- * A region of `bytes` bytes for receive buffers, zeroed, which CRCs are computed on in place. Regions are never given back:
- * take a few large ones and keep them. When the 64 MiB of all banks are used up, and for what is larger than a bank, an
- * ordinary array is returned, which works the same at the price of a copy a check.
+ * Allocates a zeroed region for receive buffers, in which CRCs are computed in place. Regions are never freed, so
+ * allocate a few large ones and keep them. If all 64 MiB are in use or the size exceeds one bank, returns an ordinary
+ * array, which works the same but costs one copy per checksum.
  */
 export function crcMemory(bytes: number): Uint8Array {
-  assert(Number.isInteger(bytes) && bytes >= 0, "a memory region needs a size in bytes")
+  assert(Number.isInteger(bytes) && bytes >= 0, "the size of a memory region must be a non-negative integer")
   if (regionsEnd + bytes > BANK_BYTES) {
     if (banks.length === BANKS_MAX || alignUp(OWN_BYTES) + bytes > BANK_BYTES) return new Uint8Array(bytes)
     banks.push(new CrcBank())
@@ -48,7 +51,7 @@ export function crcMemory(bytes: number): Uint8Array {
   return region
 }
 
-/** Whether `bytes` lies in a region of `crcMemory`. */
+/** Whether `bytes` is in a region allocated by `crcMemory`. */
 export function isCrcMemory(bytes: Uint8Array): boolean {
   return banks.some((bank) => bank.buffer === bytes.buffer)
 }

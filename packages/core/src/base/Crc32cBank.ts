@@ -1,11 +1,11 @@
 /**
- * One instance of `Crc32cModule.ts` with its memory, and how a range of any length goes through it.
+ * A CRC bank: one instance of `Crc32cModule.ts` with its memory, able to checksum a range of any length.
  *
  * ```
- * | tables | what was folded last | window | regions, from OWN_BYTES on …
+ * | tables | last folded bytes | window | regions, starting at OWN_BYTES …
  * ```
- * Long data is folded through the window, which stays in the processor's first cache; the tables see only its end. The data
- * itself is never changed.
+ * Long input is folded through the window, which stays in the CPU's L1 cache, and only its tail goes through the lookup
+ * tables. The input is never modified.
  */
 import {
   assembleModule,
@@ -22,7 +22,7 @@ interface Exports {
   readonly fold: (from: number, window: number, to: number, length: number) => void
 }
 
-/** The part of the host's global that is used here: the compiler's own types for it come only with the DOM. */
+/** The subset of the `WebAssembly` global that is used here. TypeScript ships its types only with the DOM library. */
 declare const WebAssembly: {
   readonly validate: (bytes: Uint8Array<ArrayBuffer>) => boolean
   readonly Module: new (bytes: Uint8Array<ArrayBuffer>) => object
@@ -34,7 +34,7 @@ export const WINDOW_BYTES = 16 * 1024
 const FOLDED = TABLE_BYTES
 const WINDOW = FOLDED + FOLD_REACH_BYTES
 export const OWN_BYTES = WINDOW + WINDOW_BYTES
-/** Below this the tables alone are quicker. */
+/** For input shorter than this, the lookup tables alone are faster. */
 export const FOLDED_BYTES_MIN = 2 * FOLD_REACH_BYTES
 
 const withVectors = assembleModule(BANK_BYTES)
@@ -59,7 +59,7 @@ export class CrcBank {
     fillTables(new Uint32Array(memory.buffer, 0, TABLE_BYTES / 4))
   }
 
-  /** `isHere`: `bytes` is a view of `buffer`. */
+  /** Computes the CRC of a range. `isHere` is true if `bytes` is a view of `buffer`. */
   crc(bytes: Uint8Array, start: number, end: number, seed: number, isHere: boolean): number {
     if (end - start >= FOLDED_BYTES_MIN) return this.#long(bytes, start, end, seed, isHere)
     return (
@@ -71,14 +71,14 @@ export class CrcBank {
     const memory = this.#memory
     const rest = end - FOLD_REACH_BYTES - ((end - start) % FOLD_STEP_BYTES)
     memory.fill(0, FOLDED, WINDOW)
-    // The CRC so far belongs into the first four bytes: the longest lag, and no other, takes it there.
+    // The running CRC must be XORed into the first four bytes. Only the longest lag reaches them from this position.
     this.#view.setInt32(WINDOW - FOLD_LAG_MAX, ~seed, true)
     for (let pos = start; pos < rest; pos += WINDOW_BYTES) {
       const length = Math.min(WINDOW_BYTES, rest - pos)
       this.#fold(isHere ? bytes.byteOffset + pos : this.#copy(bytes, pos, pos + length, WINDOW), WINDOW, WINDOW, length)
       memory.copyWithin(FOLDED, FOLDED + length, WINDOW + length)
     }
-    // The rest takes what was folded, and gives nothing on.
+    // The tail absorbs the folded bytes but is not folded any further.
     memory.fill(0, WINDOW, WINDOW + FOLD_REACH_BYTES)
     const last = this.#copy(bytes, rest, end, WINDOW + FOLD_REACH_BYTES)
     this.#fold(last, WINDOW, last, FOLD_REACH_BYTES)

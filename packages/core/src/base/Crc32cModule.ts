@@ -1,36 +1,40 @@
 /**
- * Assembles the WebAssembly module of `Crc32c.ts`: CRC-32C by sixteen lookup tables ("slicing by 16").
+ * Assembles the WebAssembly module for `Crc32c.ts`, which computes CRC-32C with sixteen lookup tables ("slicing by
+ * 16").
  *
- * The module is small enough to be written down as instructions here, so there is no binary blob and no build step. It
- * exports `memory` (fixed size: growing would detach every view into it) and
- * `crc(position, length, crc) → crc`, which continues a finished CRC (0 to begin). The sixteen tables of 256 words lie at
- * address 0 and are filled in by `fillTables` before the first call.
+ * The module is small enough to be written out as instructions here, so there is no binary blob and no build step. It
+ * exports `memory` (fixed in size, because growing would detach every view of it) and `crc(position, length, crc) →
+ * crc`, which continues from a finalized CRC (0 for the first call). The sixteen tables of 256 words start at address
+ * 0, and `fillTables` fills them before the first call.
  *
- * One step of the loop takes 16 bytes as four words w0…w3 (w0 mixed with the CRC so far); byte number j of the 16 is looked
- * up in table 15 - j. `(w >>> (8k - 2)) & 0x3fc` is byte k times four, the byte address inside its table.
+ * Each loop iteration reads 16 bytes as four words w0…w3, with the running CRC XORed into w0. Byte j of the 16 is
+ * looked up in table 15 - j. `(w >>> (8k - 2)) & 0x3fc` is byte k times four, which is its byte address in the table.
  *
- * Long data is first made short without any table, by `fold(from, window, to, length)`. The polynomial divides
- * x^209 + x^144 + x^54 + x^39 + x^14 + 1, and so every square of that. So a byte can be taken off the front of the data and
- * XORed into five later ones, `FOLD_LAGS` further on, and the CRC stays. Seen from the later byte:
- * `to[i] = from[i] ^ window[i - lag] ^ …`, where `window` holds what was taken off. `length` is a multiple of `FOLD_STEP_BYTES`.
- * The method is known as Chorba (Sam Russell).
+ * Long input is first shortened without tables by `fold(from, window, to, length)`. The CRC polynomial divides x^209 +
+ * x^144 + x^54 + x^39 + x^14 + 1, and therefore also its repeated squares. So a byte can be removed from the front of
+ * the input and XORed into five later bytes, at the distances in `FOLD_LAGS`, without changing the CRC. For the later
+ * byte, this means `to[i] = from[i] ^ window[i - lag] ^ …`, where `window` holds the removed bytes. `length` is a
+ * multiple of `FOLD_STEP_BYTES`. The method is known as Chorba (Sam Russell).
  */
 
 export const TABLE_BYTES = 16 * 1024
 const PAGE_BYTES = 65_536
 
-/** Bytes for each bit of the multiple: so many that the processor has stored a value before it is loaded again. */
+/**
+ * Bytes per bit of the polynomial multiple. Large enough that the CPU completes a store before it loads the value
+ * again.
+ */
 const FOLD_SCALE = 4
 const FOLD_LAGS = [144, 54, 39, 14, 0].map((exponent) => (209 - exponent) * FOLD_SCALE)
 export const FOLD_LAG_MAX = Math.max(...FOLD_LAGS)
 export const FOLD_STEP_BYTES = 64
-/** The longest lag, in whole steps: so much is left for the tables. */
+/** The longest lag, rounded up to whole steps. This many bytes are left for the lookup tables. */
 export const FOLD_REACH_BYTES = Math.ceil(FOLD_LAG_MAX / FOLD_STEP_BYTES) * FOLD_STEP_BYTES
 
 /** Reflected Castagnoli polynomial. */
 const POLYNOMIAL = 0x82f6_3b78
 
-/** The 16 tables, in the layout that `crc` expects. */
+/** Fills the 16 tables in the layout that `crc` expects. */
 export function fillTables(tables: Uint32Array): void {
   for (let n = 0; n < 256; n++) {
     let crc = n
@@ -78,13 +82,13 @@ function signed(value: number): Code {
   return value >= -64 && value < 64 ? [value & 0x7f] : [(value & 0x7f) | 0x80, ...signed(value >> 7)]
 }
 
-/** Table word for byte `k` of word number `w`. */
+/** Emits the table lookup for byte `k` of word `w`. */
 function lookup(w: number, k: number): Code {
   const shift = k === 0 ? [...constant(2), ...SHL] : [...constant(8 * k - 2), ...SHR]
   return [...local(WORD + w), ...shift, ...constant(0x3fc), ...AND, ...loadWord((15 - (4 * w + k)) * 1024)]
 }
 
-/** XOR of a list as a balanced tree: short dependency chains matter more than instruction count. */
+/** Emits the XOR of a list as a balanced tree, because short dependency chains matter more than instruction count. */
 function xorAll(values: ReadonlyArray<Code>): Code {
   if (values.length === 1) return values[0]!
   const middle = values.length >> 1
@@ -124,7 +128,7 @@ function crcBody(): Code {
     [...local(CRC), ...constant(8), ...SHR],
     XOR
   )
-  // `done` sits inside its loop and leaves the block around it, so that an empty range is never entered.
+  // `done` is the first check in each loop and exits the enclosing block, so the body never runs for an empty range.
   return [
     ...invert,
     ...endAfter(-16),
@@ -137,7 +141,7 @@ function crcBody(): Code {
   ]
 }
 
-/** What is loaded, XORed and stored at once. */
+/** The unit that is loaded, XORed and stored in one instruction. */
 interface Lane {
   readonly bytes: number
   readonly load: Code
@@ -173,7 +177,7 @@ function foldBody(lane: Lane): Code {
 const section = (id: number, content: Code): Code => [id, ...unsigned(content.length), ...content]
 const name = (text: string): Code => [text.length, ...Array.from(text, (character) => character.charCodeAt(0))]
 
-/** `words` is for processors on which WebAssembly has no vectors. */
+/** Returns the module's binary. Pass `words` for CPUs on which WebAssembly has no SIMD support. */
 export function assembleModule(memoryBytes: number, lanes: keyof typeof LANES = "vectors"): Uint8Array<ArrayBuffer> {
   const pages = unsigned(memoryBytes / PAGE_BYTES)
   const bodies = [

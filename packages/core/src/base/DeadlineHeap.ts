@@ -1,17 +1,17 @@
 /**
- * Deadlines of many waiting things (parked fetches, member sessions, open transactions), soonest first.
+ * A heap of deadlines for waiting items (delayed fetches, member sessions, open transactions), earliest first.
  *
- * An indexed binary heap: add, remove and move are O(log n), so a waiter that ends early leaves nothing behind. Time is an
- * argument and has any unit. Equal deadlines expire in the order in which they were added. The owner arms one timer for
- * `nextDeadline()`; there is no timer in here.
+ * It is an indexed binary heap: add, remove and move are O(log n), so an item that completes early leaves no entry
+ * behind. Time is passed in and can have any unit. Equal deadlines expire in insertion order. The heap has no timer;
+ * its owner sets one for `nextDeadline()`.
  */
 import { assert } from "./Assert.ts"
 
-/** Ticket for one item. Owned by the heap: read it, pass it back, never write it. */
+/** The handle for one item. The heap owns it: callers may read it and pass it back, but must not modify it. */
 export interface DeadlineHandle<A> {
   readonly item: A
   readonly deadline: number
-  /** Place in the heap, or -1 once expired or removed. */
+  /** The position in the heap, or -1 once the item has expired or been removed. */
   readonly index: number
 }
 
@@ -38,7 +38,7 @@ export class DeadlineHeap<A extends {}> {
     return entry
   }
 
-  /** False when it had expired or been removed before: removing twice is legal. */
+  /** Removes an item. Returns false if it has already expired or been removed, so removing twice is safe. */
   remove(handle: DeadlineHandle<A>): boolean {
     const entry = this.own(handle)
     if (entry === undefined) return false
@@ -46,7 +46,10 @@ export class DeadlineHeap<A extends {}> {
     return true
   }
 
-  /** Gives a waiting item a new deadline; false when it waits no longer. Among equals it then counts as just added. */
+  /**
+   * Changes an item's deadline, or returns false if the item is no longer in the heap. Among equal deadlines, the item
+   * then counts as the newest.
+   */
   move(handle: DeadlineHandle<A>, deadline: number): boolean {
     assert(!Number.isNaN(deadline), "a deadline must be a number")
     const entry = this.own(handle)
@@ -58,7 +61,7 @@ export class DeadlineHeap<A extends {}> {
     return true
   }
 
-  /** Takes out one item whose deadline is at or before `now`; call it until it answers undefined. */
+  /** Removes and returns one item whose deadline is at or before `now`. Call it until it returns undefined. */
   popExpired(now: number): A | undefined {
     const first = this.entries[0]
     if (first === undefined || first.deadline > now) return undefined
@@ -66,12 +69,15 @@ export class DeadlineHeap<A extends {}> {
     return first.item
   }
 
-  /** The soonest deadline; Infinity when nothing waits. */
+  /** Returns the earliest deadline, or Infinity if the heap is empty. */
   nextDeadline(): number {
     return this.entries.length === 0 ? Number.POSITIVE_INFINITY : this.entries[0]!.deadline
   }
 
-  /** All that waits, in no order. A copy: whoever walks it may add and remove. */
+  /**
+   * Returns all items in no particular order. The array is a copy, so the caller may add and remove items while
+   * iterating.
+   */
   items(): Array<A> {
     return this.entries.map((entry) => entry.item)
   }
@@ -79,7 +85,7 @@ export class DeadlineHeap<A extends {}> {
   private own(handle: DeadlineHandle<A>): Entry<A> | undefined {
     if (handle.index < 0) return undefined
     const entry = this.entries[handle.index]
-    assert(entry === handle, "a deadline handle belongs to the heap that gave it")
+    assert(entry === handle, "a deadline handle must belong to this heap")
     return entry
   }
 

@@ -1,4 +1,7 @@
-/** Keeps the list's memory: `length = 0` is a call into the runtime and gives it away, so that the next `push` allocates. */
+/**
+ * Empties a list but keeps its capacity. `length = 0` calls into the runtime and frees the storage, so the next `push`
+ * would allocate.
+ */
 export const empty = (list: Array<unknown>): void => {
   while (list.length > 0) list.pop()
 }

@@ -1,7 +1,8 @@
 /**
  * Seeded pseudo-random numbers (xoshiro128**) for tests, simulation and jitter.
  *
- * The same seed gives the same sequence on every machine. Not for secrets: ids and salts come from io's entropy.
+ * The same seed yields the same sequence on every host. Do not use it for secrets: ids and salts come from the I/O
+ * layer's entropy source.
  */
 import { assert } from "./Assert.ts"
 
@@ -15,7 +16,7 @@ export class Prng {
   constructor(seed: number) {
     assert(Number.isSafeInteger(seed), "a seed must be a safe integer")
     let state = (seed ^ Math.floor(seed / 4_294_967_296)) | 0
-    // splitmix32 spreads near seeds apart and never leaves all four words zero.
+    // splitmix32 spreads similar seeds apart and never leaves all four words zero.
     const next = () => {
       state = (state + 0x9e37_79b9) | 0
       let mixed = state ^ (state >>> 16)
@@ -30,7 +31,7 @@ export class Prng {
     this.d = next()
   }
 
-  /** 0 … 2^32 - 1. */
+  /** Returns an integer from 0 to 2^32 - 1. */
   uint32(): number {
     const scrambled = Math.imul(rotate(Math.imul(this.b, 5), 7), 9)
     const shifted = this.b << 9
@@ -43,18 +44,18 @@ export class Prng {
     return scrambled >>> 0
   }
 
-  /** 0 (inclusive) … 1 (exclusive), 53 bits. */
+  /** Returns a number in [0, 1) with 53 random bits. */
   fraction(): number {
     return ((this.uint32() >>> 5) * 67_108_864 + (this.uint32() >>> 6)) / 9_007_199_254_740_992
   }
 
-  /** 0 … `end` - 1; `end` up to 2^53. */
+  /** Returns an integer from 0 to `end` - 1. `end` can be up to 2^53. */
   below(end: number): number {
     assert(end >= 1 && Number.isSafeInteger(end), "below() needs a positive integer")
     return Math.floor(this.fraction() * end)
   }
 
-  /** `first` … `last`, both inclusive. */
+  /** Returns an integer from `first` to `last`, inclusive. */
   between(first: number, last: number): number {
     return first + this.below(last - first + 1)
   }
@@ -85,7 +86,7 @@ export class Prng {
     return bytes
   }
 
-  /** An independent generator, so that one part of a simulation does not shift the chances of another. */
+  /** Returns an independent generator, so that draws in one part of a simulation do not affect another part. */
   fork(): Prng {
     return new Prng(this.uint32())
   }

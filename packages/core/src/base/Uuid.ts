@@ -1,8 +1,8 @@
 /**
- * Uuids in Kafka's text form: 16 bytes as 22 characters of base64url without padding.
+ * UUIDs in Kafka's text form: 16 bytes as 22 characters of base64url without padding.
  *
- * A uuid is a `string` everywhere above the codec, so that it can key a map; this module is the only place that knows its
- * bytes. Randomness is an argument. Zero means "none".
+ * Above the codec a UUID is always a `string`, so that it can be a map key. Only this module deals with its bytes. The
+ * caller supplies any randomness. The zero UUID means "none".
  */
 import { assert } from "./Assert.ts"
 
@@ -26,7 +26,7 @@ export function uuidFromBytes(bytes: Uint8Array, pos: number): string {
   return text + ALPHABET[last >>> 2]! + ALPHABET[(last & 3) << 4]!
 }
 
-/** `uuid` must satisfy `isUuid`: text from outside is tested before it comes here. */
+/** Writes the 16 bytes of `uuid`, which must satisfy `isUuid`. Callers validate external input first. */
 export function uuidToBytes(uuid: string, into: Uint8Array, pos: number): void {
   assert(isUuid(uuid), `"${uuid}" is not a uuid of 22 base64url characters`)
   for (let i = 0, at = pos; i < 20; i += 4, at += 3) {
@@ -39,7 +39,7 @@ export function uuidToBytes(uuid: string, into: Uint8Array, pos: number): void {
   into[pos + 15] = (valueAt(uuid, 20) << 2) | (valueAt(uuid, 21) >>> 4)
 }
 
-/** Whether `text` is the one canonical text of some 16 bytes. */
+/** Whether `text` is the canonical encoding of a 16-byte value. */
 export function isUuid(text: string): boolean {
   if (text.length !== 22) return false
   for (let i = 0; i < 22; i++) if (valueAt(text, i) < 0) return false
@@ -47,8 +47,8 @@ export function isUuid(text: string): boolean {
 }
 
 /**
- * A random (version 4) uuid of 16 random bytes, which are not changed. Never begins with "-", which Kafka's command-line
- * tools would take for an option, and never a reserved one (the version bits are set).
+ * Creates a version 4 UUID from 16 random bytes, without modifying them. The result never starts with "-", which
+ * Kafka's command-line tools would parse as an option, and is never a reserved UUID (the version bits are set).
  */
 export function makeUuid(random16: Uint8Array): string {
   assert(random16.length === 16, "a uuid needs 16 random bytes")

@@ -1,24 +1,25 @@
 /**
- * Variable-length integers: 7 bits a byte, least significant group first, high bit = "more follows".
+ * Variable-length integers: 7 bits per byte, least significant group first, with the high bit set if more bytes follow.
  *
- * `unsigned` is the protocol's form (lengths, tags), the plain names are the records' zigzag form (-1 → 1, 1 → 2).
+ * The `unsigned` functions handle the protocol's form (lengths, tags). The others handle the zigzag form used in
+ * records (-1 → 1, 1 → 2).
  *
- * Reading goes through a caller-owned `VarintCursor`, so that nothing is allocated for the pair (value, next position).
- * Malformed input (cut off, or longer than its type) is the value `NaN`; the cursor is then of no further use. Test it
- * by `!(value >= …)` or `Number.isNaN`.
+ * Reads go through a `VarintCursor` that the caller owns, so returning both the value and the next position allocates
+ * nothing. Malformed input (truncated, or too long for its type) reads as `NaN` and leaves the cursor unusable. Check
+ * for it with `!(value >= …)` or `Number.isNaN`.
  */
 import { assert } from "./Assert.ts"
 
 export interface VarintCursor {
   readonly bytes: Uint8Array
   pos: number
-  /** Exclusive. */
+  /** The end position (exclusive). */
   readonly end: number
 }
 
 const TWO_32 = 4_294_967_296
 
-/** 0 … 2^32 - 1, at most 5 bytes. */
+/** Reads a value from 0 to 2^32 - 1, encoded in at most 5 bytes. */
 export function readUnsignedVarint(cursor: VarintCursor): number {
   const { bytes, end } = cursor
   let pos = cursor.pos
@@ -36,7 +37,7 @@ export function readUnsignedVarint(cursor: VarintCursor): number {
   return Number.NaN
 }
 
-/** int32, zigzag. */
+/** Reads a zigzag-encoded int32. */
 export function readVarint(cursor: VarintCursor): number {
   const pos = cursor.pos
   if (pos < cursor.end) {
@@ -47,11 +48,11 @@ export function readVarint(cursor: VarintCursor): number {
     }
   }
   const raw = readUnsignedVarint(cursor)
-  // Not folded into one expression: bit operators would turn NaN into 0.
+  // NaN needs its own branch, because bit operators would turn it into 0.
   return Number.isNaN(raw) ? raw : (raw >>> 1) ^ -(raw & 1)
 }
 
-/** int64, zigzag, at most 10 bytes; exact up to ±2^53, rounded beyond. */
+/** Reads a zigzag-encoded int64 of at most 10 bytes. The result is exact up to ±2^53 and rounded beyond that. */
 export function readVarlong(cursor: VarintCursor): number {
   const { bytes, end } = cursor
   let pos = cursor.pos
@@ -93,7 +94,7 @@ export function varlongSize(value: number): number {
   return size
 }
 
-/** Writes at `pos`, returns the position after it. */
+/** Writes the value at `pos` and returns the position after it. */
 export function writeUnsignedVarint(bytes: Uint8Array, pos: number, value: number): number {
   let rest = value >>> 0
   while (rest >= 0x80) {
@@ -104,12 +105,12 @@ export function writeUnsignedVarint(bytes: Uint8Array, pos: number, value: numbe
   return pos
 }
 
-/** Writes the zigzag form of an int32 at `pos`, returns the position after it. */
+/** Writes a zigzag-encoded int32 at `pos` and returns the position after it. */
 export function writeVarint(bytes: Uint8Array, pos: number, value: number): number {
   return writeUnsignedVarint(bytes, pos, (value << 1) ^ (value >> 31))
 }
 
-/** Writes the zigzag form of a safe integer at `pos`, returns the position after it. */
+/** Writes a zigzag-encoded safe integer at `pos` and returns the position after it. */
 export function writeVarlong(bytes: Uint8Array, pos: number, value: number): number {
   assert(Number.isSafeInteger(value), "a varlong must be a safe integer")
   const half = value < 0 ? -value - 1 : value

@@ -1,5 +1,5 @@
 /**
- * XXH32 with seed 0: the checksum inside LZ4 frames. Not a CRC and not for anything else.
+ * XXH32 with seed 0, the checksum in LZ4 frames. It is not a CRC and is not meant for any other use.
  */
 
 const PRIME_1 = 0x9e37_79b1
@@ -8,7 +8,7 @@ const PRIME_3 = 0xc2b2_ae3d
 const PRIME_4 = 0x27d4_eb2f
 const PRIME_5 = 0x1656_67b1
 
-/** XXH32 of `bytes[start, end)` as an unsigned number. */
+/** Returns the XXH32 of `bytes[start, end)` as an unsigned number. */
 export function xxHash32(bytes: Uint8Array, start: number, end: number): number {
   let pos = start
   let hash: number

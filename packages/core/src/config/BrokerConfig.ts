@@ -1,9 +1,9 @@
 /**
- * The configuration of one broker under Kafka's dotted names: what the operator set, what was changed while running, and the
- * defaults, in Kafka's order of precedence (own dynamic value, cluster-wide dynamic value, static value, default).
+ * The configuration of one broker, keyed by Kafka's dotted names. Values follow Kafka's order of precedence: per-broker
+ * dynamic value, cluster-wide dynamic value, static value, default.
  *
- * Immutable: a dynamic change makes a new one by `withDynamic`. It deliberately reads neither file nor environment nor flags:
- * `server/config` collects the static values and hands them to `makeBrokerConfig`.
+ * A `BrokerConfig` is immutable; `withDynamic` returns a new one for a dynamic change. This module reads no files,
+ * environment variables or flags: `server/config` collects the static values and passes them to `makeBrokerConfig`.
  */
 import * as Result from "effect/Result"
 import { BROKER_CONFIGS, CLUSTER_DEFAULTS } from "./BrokerConfigDefinitions.ts"
@@ -11,7 +11,10 @@ import { brokerRulesProblem } from "./BrokerRules.ts"
 import { booleanOf, integerOf, invalidReason, listElements } from "./ConfigDefinition.ts"
 import { definitionOf } from "./ListenerConfig.ts"
 
-/** Some defaults differ: a lone broker in development starts groups at once and has no replicas to ask for. */
+/**
+ * Selects the defaults. A standalone development broker starts groups without delay and cannot require more than one
+ * replica.
+ */
 export type BrokerProfile = "standalone" | "cluster"
 
 /** `ConfigSource` of DescribeConfigs. */
@@ -37,7 +40,7 @@ const NONE: ReadonlyMap<string, string> = new Map()
 
 export class BrokerConfig {
   readonly profile: BrokerProfile
-  /** What the operator set at start, by name. */
+  /** The values that the operator set at startup, by name. */
   readonly staticValues: ReadonlyMap<string, string>
   readonly dynamicDefault: ReadonlyMap<string, string>
   readonly dynamicOwn: ReadonlyMap<string, string>
@@ -54,19 +57,22 @@ export class BrokerConfig {
     this.dynamicOwn = dynamicOwn
   }
 
-  /** The same broker with these values changed while running (from the metadata image). */
+  /** Returns a copy with these dynamic values, which come from the metadata image. */
   withDynamic(clusterDefault: ReadonlyMap<string, string>, own: ReadonlyMap<string, string>): BrokerConfig {
     return new BrokerConfig(this.profile, this.staticValues, clusterDefault, own)
   }
 
-  /** The value in force; null where the key is known but unset, undefined where it is unknown. */
+  /** Returns the effective value: null if the key is known but unset, undefined if the key is unknown. */
   text(name: string): string | null | undefined {
     return (
       this.dynamicOwn.get(name) ?? this.dynamicDefault.get(name) ?? this.staticValues.get(name) ?? this.default(name)
     )
   }
 
-  /** An integer key's value; values beyond 2^53 become `Number.MAX_SAFE_INTEGER`. Must be a known key that is set. */
+  /**
+   * Returns the value of an integer key, which must be known and set. Values beyond 2^53 become
+   * `Number.MAX_SAFE_INTEGER`.
+   */
   integer(name: string): number {
     return integerOf(this.known(name))
   }
@@ -83,7 +89,7 @@ export class BrokerConfig {
     return listElements(this.known(name))
   }
 
-  /** Everything that speaks for the key on this broker, strongest first. */
+  /** Returns every value for the key on this broker with its source, highest precedence first. */
   sources(name: string): ReadonlyArray<SourcedValue> {
     const found: Array<SourcedValue> = []
     const add = (value: string | null | undefined, source: ConfigSource) => {
@@ -104,15 +110,15 @@ export class BrokerConfig {
 
   private known(name: string): string {
     const text = this.text(name)
-    if (text === null || text === undefined) throw new RangeError(`The broker config ${name} has no value to read.`)
+    if (text === null || text === undefined) throw new RangeError(`The broker config ${name} is unknown or not set.`)
     return text
   }
 }
 
 /**
- * Static values checked and made into a `BrokerConfig`; the failure lists every problem as a sentence.
+ * Validates static values and builds a `BrokerConfig`. A failure lists one message per problem.
  *
- * **Errors** an unknown name, a value that does not parse or is out of bounds, two values that contradict each other.
+ * **Errors** an unknown name, a value that does not parse or is out of range, or two values that contradict each other.
  */
 export const makeBrokerConfig = (
   profile: BrokerProfile,
@@ -123,7 +129,7 @@ export const makeBrokerConfig = (
   for (const [name, value] of values) {
     const definition = definitionOf(name)
     if (definition === undefined) {
-      problems.push(`${name} is not a broker config that chronik-effect knows: check the spelling, or leave it out.`)
+      problems.push(`${name} is not a known broker config. Check the spelling or remove it.`)
       continue
     }
     const reason = invalidReason(definition, value)
@@ -136,6 +142,6 @@ export const makeBrokerConfig = (
   return broken === undefined ? Result.succeed(config) : Result.fail([`${broken}.`])
 }
 
-/** A broker with nothing set. */
+/** Returns a configuration with only default values. */
 export const defaultBrokerConfig = (profile: BrokerProfile = "standalone"): BrokerConfig =>
   new BrokerConfig(profile, NONE)

@@ -1,10 +1,9 @@
 /**
- * The broker configuration keys: those that chronik-effect honours, and those that clients' tools expect to find in
- * DescribeConfigs. Names, types and defaults are Kafka's, except where a lone development broker wants another default
- * (`CLUSTER_DEFAULTS` then holds Kafka's).
+ * Definitions of the broker configs: the keys that chronik-effect implements, and the keys that client tools expect to
+ * find in DescribeConfigs. Names, types and defaults are Kafka's, unless a standalone development broker needs a
+ * different default (`CLUSTER_DEFAULTS` then holds Kafka's default).
  *
- * Keys of Kafka that name Java classes, key stores or its own quorum are left out: they would be answered with values that
- * mean nothing here.
+ * Kafka keys for Java classes and for Kafka's own quorum are omitted, because their values would be meaningless here.
  */
 import { GROUP_COORDINATOR_CONFIGS } from "./BrokerGroupConfigs.ts"
 import { LOG_CONFIGS } from "./BrokerLogConfigs.ts"
@@ -18,31 +17,31 @@ import { connectionOverrides } from "./ConnectionOverrides.ts"
 const MIB = 1024 * 1024
 
 const GENERAL: ReadonlyArray<ConfigDefinition> = [
-  define("node.id", "int", null, "Id of this node, unique in its cluster.", { min: 0 }),
-  define("broker.id", "int", -1, "Older name of node.id.", { min: -1 }),
-  define("process.roles", "list", "broker,controller", "Every node is a broker; the voters are the controllers."),
-  define("broker.rack", "string", null, "Rack of this node: the replicas of a partition are spread over racks."),
+  define("node.id", "int", null, "The id of this node. It must be unique in the cluster.", { min: 0 }),
+  define("broker.id", "int", -1, "The older name for node.id.", { min: -1 }),
+  define("process.roles", "list", "broker,controller", "The roles of this node. Every node is a broker, and the voters are also controllers."),
+  define("broker.rack", "string", null, "The rack of this node. The replicas of a partition are spread across racks."),
   define(
     "listeners",
     "list",
     "PLAINTEXT://127.0.0.1:9092",
-    "Addresses on which this node listens for Kafka clients, each with a name: INSIDE://0.0.0.0:9092."
+    "The named addresses on which this node listens for Kafka clients, for example INSIDE://0.0.0.0:9092."
   ),
   define(
     "advertised.listeners",
     "list",
     null,
-    "Addresses that clients of each listener are told to connect to; the listeners' own where unset."
+    "The address that each listener advertises to clients. Defaults to the listener's own address."
   ),
-  define("log.dir", "list", "./chronik-data", "Data directory of this node."),
-  define("log.dirs", "list", null, "Kafka's list form of log.dir; one directory is supported."),
-  define("auto.create.topics.enable", "boolean", true, "Whether a Metadata request creates the topics that it names."),
-  define("delete.topic.enable", "boolean", true, "Whether DeleteTopics is allowed."),
-  define("num.partitions", "int", 1, "Partitions of a topic that is created without a number.", {
+  define("log.dir", "list", "./chronik-data", "The data directory of this node."),
+  define("log.dirs", "list", null, "Kafka's list form of log.dir. Only one directory is supported."),
+  define("auto.create.topics.enable", "boolean", true, "Whether a Metadata request automatically creates missing topics."),
+  define("delete.topic.enable", "boolean", true, "Whether topics can be deleted with DeleteTopics."),
+  define("num.partitions", "int", 1, "The default number of partitions for a new topic.", {
     min: 1,
     max: 100_000
   }),
-  define("default.replication.factor", "int", 1, "Replicas of a topic that is created without a number.", {
+  define("default.replication.factor", "int", 1, "The default replication factor for a new topic.", {
     min: 1,
     max: 32_767
   }),
@@ -55,32 +54,32 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
     "inter.broker.listener.name",
     "string",
     null,
-    "The listener whose key store and trust store nodes use with each other."
+    "The listener whose key store and trust store are used for connections between nodes."
   ),
   define(
     "security.inter.broker.protocol",
     "string",
     "PLAINTEXT",
-    "Whether nodes speak TLS to each other: SSL. They prove who they are by the secret that they share in any case.",
+    "Set to SSL to use TLS between nodes. With any value, nodes authenticate each other with their shared secret.",
     { values: ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] }
   ),
   define(
     "listener.security.protocol.map",
     "string",
     "PLAINTEXT:PLAINTEXT",
-    "The protocol of each listener by its name: INSIDE:PLAINTEXT,OUTSIDE:SASL_SSL."
+    "Maps listener names to security protocols, for example INSIDE:PLAINTEXT,OUTSIDE:SASL_SSL."
   ),
   define(
     "controller.listener.names",
     "list",
     null,
-    "Listeners of Kafka's own controllers: those that are named here are left out."
+    "The names of Kafka's controller listeners. The node does not open these listeners."
   ),
   define(
     "metadata.acks",
     "string",
     "quorum",
-    `${ALONE}When a change of configs or quotas is answered: quorum, or leader (may be lost on a fail-over).`,
+    `${ALONE}When a config or quota change is acknowledged: quorum (once committed) or leader (the change may ` + "be lost in a failover).",
     {
       values: ["quorum", "leader"]
     }
@@ -92,86 +91,86 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     "socket.request.max.bytes",
     "int",
     100 * MIB,
-    "Largest request that is read; a larger one closes its connection.",
+    "The maximum size of a request in bytes. The broker closes a connection that sends a larger request.",
     {
       min: 1
     }
   ),
-  define("socket.send.buffer.bytes", "int", 102_400, `${KEPT}The system's default is used.`),
-  define("socket.receive.buffer.bytes", "int", 102_400, `${KEPT}The system's default is used.`),
-  define("socket.listen.backlog.size", "int", 1024, "Connections that may wait to be accepted.", { min: 1 }),
-  define("connections.max.idle.ms", "long", 600_000, "A connection silent for this long is closed."),
-  define("max.connections", "int", 2_147_483_647, "Connections that this node accepts.", { min: 0, ...CLUSTER_WIDE }),
-  define("max.connections.per.ip", "int", 2_147_483_647, "Connections accepted from one address.", {
+  define("socket.send.buffer.bytes", "int", 102_400, `${KEPT}The operating system's default is used.`),
+  define("socket.receive.buffer.bytes", "int", 102_400, `${KEPT}The operating system's default is used.`),
+  define("socket.listen.backlog.size", "int", 1024, "The maximum number of connections waiting to be accepted.", { min: 1 }),
+  define("connections.max.idle.ms", "long", 600_000, "The broker closes connections that are idle for this long."),
+  define("max.connections", "int", 2_147_483_647, "The maximum number of connections to this node.", { min: 0, ...CLUSTER_WIDE }),
+  define("max.connections.per.ip", "int", 2_147_483_647, "The maximum number of connections from one IP address.", {
     min: 0,
     ...CLUSTER_WIDE
   }),
   define("queued.max.requests", "int", 500, KEPT, { min: 1 }),
-  define("request.timeout.ms", "int", 30_000, `${KEPT}Calls between nodes have their own timeouts.`, {
+  define("request.timeout.ms", "int", 30_000, `${KEPT}Requests between nodes have their own timeouts.`, {
     min: 0
   }),
   define(
     "fetch.max.bytes",
     "int",
     55 * MIB,
-    "Most bytes in the answer to one Fetch; never more than 16 MiB, but always one whole batch.",
+    "The maximum number of bytes in a Fetch response, capped at 16 MiB. One whole batch is returned even if it " + "is larger.",
     { min: 1024 }
   ),
   define(
     "queued.max.request.bytes",
     "long",
     -1,
-    "Bytes of received requests in memory, above which no connection is read; never more than 256 MiB."
+    "The maximum number of request bytes held in memory, capped at 256 MiB. Above the limit, the broker stops " + "reading from connections."
   ),
   define(
     "max.connections.per.ip.overrides",
     "string",
     "",
-    "Limits for single addresses instead of max.connections.per.ip: 10.0.0.1:200,[::1]:0.",
+    "Per-address overrides of max.connections.per.ip, for example 10.0.0.1:200,[::1]:0.",
     {
       ...CLUSTER_WIDE,
       check: (text) =>
-        connectionOverrides(text) === undefined ? "Write IP addresses with limits: 10.0.0.1:200,[::1]:0" : undefined
+        connectionOverrides(text) === undefined ? "Expected IP addresses with limits, such as 10.0.0.1:200,[::1]:0" : undefined
     }
   ),
   define(
     "max.connection.creation.rate",
     "int",
     2_147_483_647,
-    "New connections per second; further ones are delayed.",
+    "The maximum number of new connections per second. Further connections are delayed.",
     { min: 0, ...CLUSTER_WIDE }
   ),
-  define("max.request.partition.size.limit", "int", 2000, "Most partitions in one answer of DescribeTopicPartitions.", {
+  define("max.request.partition.size.limit", "int", 2000, "The maximum number of partitions in one DescribeTopicPartitions response.", {
     min: 1
   }),
   define(
     "fetch.purgatory.purge.interval.requests",
     "int",
     1000,
-    `${KEPT}A request that is answered leaves nothing to purge.`
+    `${KEPT}Completed requests leave nothing to purge.`
   ),
   define(
     "producer.purgatory.purge.interval.requests",
     "int",
     1000,
-    `${KEPT}A request that is answered leaves nothing to purge.`
+    `${KEPT}Completed requests leave nothing to purge.`
   ),
   define(
     "delete.records.purgatory.purge.interval.requests",
     "int",
     1,
-    `${KEPT}A request that is answered leaves nothing to purge.`
+    `${KEPT}Completed requests leave nothing to purge.`
   ),
-  define("max.incremental.fetch.session.cache.slots", "int", 1000, "Fetch sessions kept on this node.", { min: 0 })
+  define("max.incremental.fetch.session.cache.slots", "int", 1000, "The maximum number of incremental fetch sessions on this node.", { min: 0 })
 ]
 
 const QUOTAS: ReadonlyArray<ConfigDefinition> = [
-  define("quota.window.num", "int", 11, "Samples of a client's rate that are kept to judge it by its quota.", {
+  define("quota.window.num", "int", 11, "The number of samples kept to measure a client's rate against its quota.", {
     min: 1
   }),
-  define("quota.window.size.seconds", "int", 1, "Time that one such sample spans.", { min: 1 }),
-  define("controller.quota.window.num", "int", 11, "Samples kept for controller_mutation_rate.", { min: 1 }),
-  define("controller.quota.window.size.seconds", "int", 1, "Time that one such sample spans.", { min: 1 }),
+  define("quota.window.size.seconds", "int", 1, "The time span of each client quota sample.", { min: 1 }),
+  define("controller.quota.window.num", "int", 11, "The number of samples kept for the controller_mutation_rate quota.", { min: 1 }),
+  define("controller.quota.window.size.seconds", "int", 1, "The time span of each controller_mutation_rate sample.", { min: 1 }),
   define("replication.quota.window.num", "int", 11, KEPT, { min: 1 }),
   define("replication.quota.window.size.seconds", "int", 1, KEPT, { min: 1 }),
   define("alter.log.dirs.replication.quota.window.num", "int", 11, KEPT, { min: 1 }),
@@ -179,19 +178,19 @@ const QUOTAS: ReadonlyArray<ConfigDefinition> = [
 ]
 
 const REPLICATION: ReadonlyArray<ConfigDefinition> = [
-  define("min.insync.replicas", "int", 1, "Default of the topic config of this name.", { min: 1, ...CLUSTER_WIDE }),
+  define("min.insync.replicas", "int", 1, "The default for the topic config of the same name.", { min: 1, ...CLUSTER_WIDE }),
   define(
     "unclean.leader.election.enable",
     "boolean",
     false,
-    `${ALONE}Default of the topic config of this name.`,
+    `${ALONE}The default for the topic config of the same name.`,
     CLUSTER_WIDE
   ),
   define(
     "replica.lag.time.max.ms",
     "long",
     30_000,
-    `${ALONE}A replica that has not reached the leader's end for this long is out of sync.`
+    `${ALONE}A replica is out of sync if it has not caught up to the leader's log end offset for this long.`
   ),
   define("replica.fetch.max.bytes", "int", MIB, KEPT, { min: 0 }),
   define("replica.fetch.wait.max.ms", "int", 500, KEPT),
@@ -206,51 +205,51 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "replica.selector.class",
     "string",
     null,
-    "org.apache.kafka.common.replica.RackAwareReplicaSelector lets consumers with a client.rack read from a replica in their rack. Others: everybody reads from the leader."
+    "Set to org.apache.kafka.common.replica.RackAwareReplicaSelector to let consumers that set client.rack " + "fetch from a replica in their rack. With any other value, all consumers fetch from the leader."
   ),
   define(
     "auto.leader.rebalance.enable",
     "boolean",
     true,
-    `${ALONE}Whether leaderships return to the preferred replicas by themselves.`
+    `${ALONE}Whether leadership automatically returns to the preferred replicas.`
   ),
   define(
     "leader.imbalance.check.interval.seconds",
     "long",
     5,
-    `${ALONE}How often leaderships are looked at for that.`,
+    `${ALONE}How often the controller checks whether leadership should return to a preferred replica.`,
     {
       min: 1
     }
   ),
-  define("broker.heartbeat.interval.ms", "int", 100, `${ALONE}How often a node reports to the controller.`, {
+  define("broker.heartbeat.interval.ms", "int", 100, `${ALONE}How often a node sends a heartbeat to the controller.`, {
     min: 10
   }),
   define(
     "broker.session.timeout.ms",
     "int",
     2_000,
-    `${ALONE}A node silent for this long is fenced; one whose process has ended at once.`,
+    `${ALONE}The controller fences a node that sends no heartbeat for this long. A node whose process has ` + "exited is fenced immediately.",
     { min: 50 }
   ),
   define(
     "disk.stall.timeout.ms",
     "int",
     10_000,
-    "A node reports its disk as stalled when one write or fsync takes this long. In a cluster it then gives up its leaderships.",
+    "A node reports its disk as stalled when one write or fsync takes this long. In a cluster, it then gives " + "up leadership of its partitions.",
     { min: 100 }
   ),
-  define("controlled.shutdown.enable", "boolean", true, `${KEPT}A node that stops in order always hands over.`),
+  define("controlled.shutdown.enable", "boolean", true, `${KEPT}A node always transfers leadership during a graceful shutdown.`),
   define(
     "metadata.log.max.record.bytes.between.snapshots",
     "long",
     20 * MIB,
-    "How much the metadata log grows before a snapshot of the metadata takes the place of what is behind it.",
+    "The number of bytes that the metadata log can grow before a snapshot replaces its older records.",
     { min: 1 }
   )
 ]
 
-/** All broker keys, by name, in the order of their names. */
+/** All broker config definitions, keyed and sorted by name. */
 export const BROKER_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
   ...GENERAL,
   ...NETWORK,
@@ -264,7 +263,7 @@ export const BROKER_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionT
   ...TLS_CONFIGS
 ])
 
-/** Defaults of a node in a cluster, where they are not those of a lone broker. */
+/** The defaults for a cluster node that differ from those for a standalone broker. */
 export const CLUSTER_DEFAULTS: ReadonlyMap<string, string> = new Map([
   ["group.initial.rebalance.delay.ms", "3000"],
   ["offsets.topic.replication.factor", "3"],

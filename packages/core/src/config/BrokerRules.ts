@@ -1,6 +1,6 @@
 /**
- * Rules between a broker's keys, which no key's own definition can see. They hold at the start and for every change at run
- * time, so that what topics and groups inherit is never in itself contradictory.
+ * Constraints between broker configs, which a single key's definition cannot check. They are enforced at startup and on
+ * every dynamic change, so topics and groups never inherit contradictory values.
  */
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { integerOf } from "./ConfigDefinition.ts"
@@ -12,11 +12,14 @@ const AT_MOST: ReadonlyArray<readonly [smaller: string, greater: string]> = [
     [`group.consumer.${key}`, `group.consumer.max.${key}`] as const
   ]),
   ["group.min.session.timeout.ms", "group.max.session.timeout.ms"],
-  // Kafka takes these two, and from then on refuses every change of every topic that inherits both.
+  // Kafka accepts a contradiction here, and then rejects every config change for each topic that inherits both values.
   ["log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"]
 ]
 
-/** The first rule that these values break, as a sentence; undefined when all hold. Values must be legal one by one. */
+/**
+ * Returns a message for the first violated constraint, or undefined if all hold. Each value must already be valid on
+ * its own.
+ */
 export const brokerRulesProblem = (broker: BrokerConfig): string | undefined => {
   const value = (name: string): number => integerOf(broker.text(name) ?? "0")
   for (const [smaller, greater] of AT_MOST) {

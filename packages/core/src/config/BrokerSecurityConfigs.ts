@@ -1,9 +1,11 @@
-/** The keys of the authorizer, by Kafka's names. */
+/** Broker configs for authorization, audit logging and delegation tokens. */
 import { Result } from "effect"
 import { parsePrincipal } from "../security/Principal.ts"
 import { type ConfigDefinition, define, KEPT } from "./ConfigDefinition.ts"
 
-/** Kafka's class and a short word for the same rules; empty is none. */
+/**
+ * The valid authorizer names. "standard" is short for Kafka's class name, and the empty string disables authorization.
+ */
 export const AUTHORIZERS: ReadonlyArray<string> = [
   "",
   "standard",
@@ -17,10 +19,10 @@ export const SECURITY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "authorizer.class.name",
     "string",
     "",
-    "Who decides what clients may do: standard, which is Kafka's StandardAuthorizer with its ACLs, or empty: everybody may do everything.",
+    "The authorizer. Set to standard to enforce ACLs as Kafka's StandardAuthorizer does. If empty, all clients " + "can perform all operations.",
     { values: AUTHORIZERS }
   ),
-  define("super.users", "string", "", "Who may do everything whatever the ACLs say: User:admin;User:other.", {
+  define("super.users", "string", "", "The principals that can perform all operations regardless of ACLs, for example User:admin;User:other.", {
     check: (text) =>
       superUsersOf(text)
         .map(principalProblem)
@@ -30,36 +32,36 @@ export const SECURITY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "allow.everyone.if.no.acl.found",
     "boolean",
     false,
-    "Whether everybody may use what no ACL is about. Counts with an authorizer only."
+    "Whether all users can access a resource that has no ACLs. Applies only if an authorizer is configured."
   ),
   define(
     "audit.log.enable",
     "boolean",
     null,
-    "Whether the log says who changed what, and who wanted what he may not; unset: where there is an authorizer."
+    "Whether to log changes and denied requests, with the user who made them. If unset, audit logging is " + "enabled when an authorizer is configured."
   ),
   define(
     "delegation.token.secret.key",
     "password",
     null,
-    "Makes the secrets of delegation tokens, the same on all nodes; without it there are no tokens."
+    "The key from which delegation token secrets are derived. It must be the same on all nodes. If unset, " + "delegation tokens are disabled."
   ),
-  define("delegation.token.max.lifetime.ms", "long", 7 * DAY_MS, "Age beyond which no token can be renewed.", {
+  define("delegation.token.max.lifetime.ms", "long", 7 * DAY_MS, "The maximum lifetime of a delegation token, after which it cannot be renewed.", {
     min: 1
   }),
-  define("delegation.token.expiry.time.ms", "long", DAY_MS, "How long a token lives before it must be renewed.", {
+  define("delegation.token.expiry.time.ms", "long", DAY_MS, "How long a delegation token is valid before it must be renewed.", {
     min: 1
   }),
   define(
     "delegation.token.expiry.check.interval.ms",
     "long",
     DAY_MS / 24,
-    `${KEPT}Tokens that have ended are removed when the next one is made.`,
+    `${KEPT}Expired tokens are removed when the next token is created.`,
     { min: 1 }
   )
 ]
 
-/** `User:a;User:b`: names may hold commas. */
+/** Parses `User:a;User:b`. The separator is a semicolon because names can contain commas. */
 export const superUsersOf = (text: string): ReadonlyArray<string> =>
   text
     .split(";")

@@ -1,54 +1,54 @@
 /**
- * Broker keys of transactions and idempotent producers.
+ * Broker configs for transactions and idempotent producers.
  */
 import { CLUSTER_WIDE, type ConfigDefinition, define, KEPT } from "./ConfigDefinition.ts"
 
 const MIB = 1024 * 1024
 
 export const TRANSACTION_CONFIGS: ReadonlyArray<ConfigDefinition> = [
-  define("transaction.max.timeout.ms", "int", 900_000, "Longest transaction timeout that a producer may ask for.", {
+  define("transaction.max.timeout.ms", "int", 900_000, "The maximum transaction timeout that a producer can request.", {
     min: 1
   }),
   define(
     "transaction.state.log.num.partitions",
     "int",
     50,
-    "Partitions of __transaction_state, fixed when it is created.",
+    "The number of partitions of __transaction_state. It is fixed when the topic is created.",
     { min: 1 }
   ),
   define(
     "transaction.state.log.replication.factor",
     "short",
     1,
-    "Replicas of __transaction_state, used when it is created.",
+    "The replication factor with which __transaction_state is created.",
     { min: 1 }
   ),
-  define("transaction.state.log.min.isr", "int", 1, "min.insync.replicas of __transaction_state.", {
+  define("transaction.state.log.min.isr", "int", 1, "The min.insync.replicas value for __transaction_state.", {
     min: 1
   }),
-  define("transaction.state.log.segment.bytes", "int", 100 * MIB, "segment.bytes of __transaction_state.", { min: 1 }),
+  define("transaction.state.log.segment.bytes", "int", 100 * MIB, "The segment.bytes value for __transaction_state.", { min: 1 }),
   define(
     "transaction.abort.timed.out.transaction.cleanup.interval.ms",
     "int",
     10_000,
-    "How often transactions that have exceeded their timeout are aborted.",
+    "How often the coordinator aborts transactions that have timed out.",
     { min: 1 }
   ),
-  define("transactional.id.expiration.ms", "int", 604_800_000, "How long an unused transactional id is remembered.", {
+  define("transactional.id.expiration.ms", "int", 604_800_000, "How long the coordinator retains an unused transactional id.", {
     min: 1
   }),
   define(
     "transaction.partition.verification.enable",
     "boolean",
     true,
-    "Whether the coordinator is asked if a partition takes part in a transaction before an older producer's first batch is let in.",
+    "Whether the leader verifies with the coordinator that a partition is part of the transaction before it " + "accepts the first batch. Applies to producers that predate transactions v2 (KIP-890).",
     CLUSTER_WIDE
   ),
   define(
     "producer.id.expiration.ms",
     "int",
     86_400_000,
-    "How long a partition remembers an idle idempotent producer.",
+    "How long a partition retains the state of an idle idempotent producer.",
     { min: 1, ...CLUSTER_WIDE }
   ),
   define("transaction.state.log.load.buffer.size", "int", 5 * MIB, KEPT, { min: 1 }),
@@ -56,7 +56,7 @@ export const TRANSACTION_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "transaction.remove.expired.transaction.cleanup.interval.ms",
     "int",
     3_600_000,
-    "How often transactional ids that have expired are looked for.",
+    "How often the coordinator checks for expired transactional ids.",
     { min: 1 }
   ),
   define("add.partitions.to.txn.retry.backoff.ms", "int", 20, KEPT, { min: 1 }),

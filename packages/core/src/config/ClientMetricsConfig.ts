@@ -1,8 +1,8 @@
 /**
- * The configuration of one client metrics subscription (resource type 16, KIP-714).
+ * The configuration of a client metrics subscription (resource type 16, KIP-714).
  *
- * Kept and shown so that tools which manage them find what they wrote; nothing collects telemetry here, and clients are not
- * told that they could push any.
+ * Subscriptions are stored and described so that management tools can read back what they wrote. The broker collects no
+ * telemetry and does not advertise the telemetry APIs to clients.
  */
 import { type ConfigDefinition, define, definitionTable, KEPT, listElements, shown } from "./ConfigDefinition.ts"
 
@@ -18,24 +18,27 @@ const SELECTORS: ReadonlySet<string> = new Set([
 const INTERVAL_MS_MIN = 100
 const INTERVAL_MS_MAX = 3_600_000
 
-/** All keys, by name, in the order of their names. */
+/** All client metrics config definitions, keyed and sorted by name. */
 export const CLIENT_METRICS_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
-  define("interval.ms", "int", 300_000, `${KEPT}How often clients would push their metrics.`, {
+  define("interval.ms", "int", 300_000, `${KEPT}In Kafka, it sets how often clients push their metrics.`, {
     mutability: "cluster-wide"
   }),
-  define("match", "list", "", `${KEPT}Which clients would push, as selector=pattern.`, { mutability: "cluster-wide" }),
-  define("metrics", "list", "", `${KEPT}Prefixes of the metrics that would be pushed; * for all.`, {
+  define("match", "list", "", `${KEPT}In Kafka, it selects the clients that push metrics, as selector=pattern.`, { mutability: "cluster-wide" }),
+  define("metrics", "list", "", `${KEPT}In Kafka, it lists the prefixes of the metrics to push, or * for all.`, {
     mutability: "cluster-wide"
   })
 ])
 
 export interface ClientMetricsProblem {
-  /** Kafka calls a bad selector an invalid config, everything else an invalid request. */
+  /** Kafka reports a bad selector as an invalid config, and every other problem as an invalid request. */
   readonly kind: "request" | "config"
   readonly message: string
 }
 
-/** Why this set of values is not legal for a subscription, or undefined. Of several mistakes the one that Kafka finds first. */
+/**
+ * Returns why these values are invalid for a subscription, or undefined if they are valid. If there are several
+ * problems, returns the one that Kafka finds first.
+ */
 export const clientMetricsProblem = (values: ReadonlyMap<string, string>): ClientMetricsProblem | undefined => {
   const unknown = [...values.keys()].find((name) => !CLIENT_METRICS_CONFIGS.has(name))
   if (unknown !== undefined) {
@@ -57,7 +60,7 @@ export const clientMetricsProblem = (values: ReadonlyMap<string, string>): Clien
 const isInterval = (text: string): boolean =>
   /^\d{1,9}$/.test(text) && Number(text) >= INTERVAL_MS_MIN && Number(text) <= INTERVAL_MS_MAX
 
-/** `selector=pattern`. The pattern is not compiled: nobody matches by it. */
+/** Whether the element has the form `selector=pattern`. The pattern is never used, so it is not compiled. */
 const isSelector = (element: string): boolean => {
   const at = element.indexOf("=")
   return at > 0 && at < element.length - 1 && SELECTORS.has(element.slice(0, at).trim())

@@ -1,8 +1,8 @@
 /**
- * What one configuration key is: its name, type, default, limits and documentation.
+ * The definition of a config key: its name, type, default, limits and documentation.
  *
- * Values are kept as the text that a client sent (Kafka's own rule: DescribeConfigs gives back text) and parsed where they
- * are used. It deliberately holds no values and reads no file or environment: that is `server/config`.
+ * Values are stored as the text that the client sent, because DescribeConfigs returns text, and are parsed where they
+ * are used. This module holds no values and reads no files or environment variables; `server/config` does that.
  */
 import { utf8Bytes } from "../base/Bytes.ts"
 
@@ -21,29 +21,35 @@ export const CONFIG_TYPE_ID: Readonly<Record<ConfigType, number>> = {
   password: 9
 }
 
-/** Whether IncrementalAlterConfigs may change a broker key while the node runs; topic keys always may. */
+/**
+ * Whether IncrementalAlterConfigs can change a broker key at run time, and at which scope. Topic keys can always be
+ * changed.
+ */
 export type Mutability = "read-only" | "per-broker" | "cluster-wide"
 
 export interface Synonym {
   readonly name: string
-  /** The synonym's number times this is a number of the main key: 3,600,000 for `log.retention.hours`. */
+  /**
+   * The multiplier that converts the synonym's value to the main key's unit, such as 3,600,000 for
+   * `log.retention.hours`.
+   */
   readonly factor: number
 }
 
 export interface ConfigDefinition {
   readonly name: string
   readonly type: ConfigType
-  /** `null`: unset, another key of the synonym list decides. */
+  /** The default value. If `null`, the key is unset and another key in the synonym list supplies the value. */
   readonly default: string | null
   readonly documentation: string
   readonly mutability: Mutability
-  /** Broker keys that stand in for this one, by precedence. */
+  /** The broker keys that supply a fallback value, highest precedence first. */
   readonly synonyms: ReadonlyArray<Synonym>
   readonly min?: bigint | number
   readonly max?: bigint | number
-  /** The only values allowed; for lists, of each element. */
+  /** The allowed values. For a list, they apply to each element. */
   readonly values?: ReadonlyArray<string>
-  /** A further rule: the sentence fragment that says what is wrong, or undefined. */
+  /** An additional check. Returns a message fragment that describes the problem, or undefined. */
   readonly check?: (text: string) => string | undefined
 }
 
@@ -54,13 +60,16 @@ const INTEGER_LIMITS = {
   long: [-9223372036854775808n, 9223372036854775807n]
 } as const
 
-/** Longest value of a key in bytes of UTF-8. A list grows by APPEND, and a longer text does not fit the answer that shows it. */
+/**
+ * The maximum length of a value in UTF-8 bytes. APPEND can grow a list, and a longer value would not fit in a
+ * DescribeConfigs response.
+ */
 export const VALUE_BYTES_MAX = 32_767
 
 export const isTooLong = (text: string): boolean =>
   text.length > VALUE_BYTES_MAX || (text.length > VALUE_BYTES_MAX / 3 && utf8Bytes(text).length > VALUE_BYTES_MAX)
 
-/** A client's text as it may stand in a message: not long, and without characters that a terminal would act on. */
+/** Makes client text safe for a message by shortening it and escaping terminal control characters. */
 export const shown = (text: string): string => {
   const head = text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}...` : text
   return head.replace(/[\p{Cc}\p{Cf}]/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`)
@@ -68,9 +77,9 @@ export const shown = (text: string): string => {
 const SHOWN_LENGTH_MAX = 249
 
 /**
- * Why `text` is not a legal value of the key, in Kafka's words, for the client; undefined when it is legal.
+ * Returns why `text` is an invalid value for the key, in Kafka's wording, or undefined if it is valid.
  *
- * **Gotchas** an unset value (`null`) is the caller's matter: for SET it is an INVALID_REQUEST, not an INVALID_CONFIG.
+ * **Gotchas** the caller must handle an unset value (`null`): for SET it is an INVALID_REQUEST, not an INVALID_CONFIG.
  */
 export const invalidReason = (definition: ConfigDefinition, text: string): string | undefined => {
   const value = definition.type === "password" ? "[hidden]" : shown(text)
@@ -114,7 +123,7 @@ const integerProblem = (
 }
 
 const doubleProblem = (definition: ConfigDefinition, text: string): string | undefined => {
-  // Not what JavaScript alone would take for one, such as 0x10.
+  // Reject forms that only JavaScript parses as a number, such as 0x10.
   if (!/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(text)) return "Not a number of type DOUBLE"
   const value = Number(text)
   if (definition.min !== undefined && value < Number(definition.min)) return `Value must be at least ${definition.min}`
@@ -131,7 +140,7 @@ const listProblem = (definition: ConfigDefinition, text: string): string | undef
     : `String must be one of: ${allowed.join(", ")}`
 }
 
-/** The elements of a list value: split at commas, trimmed, empty ones dropped. */
+/** Splits a list value at commas, trims the elements and drops empty ones. */
 export const listElements = (text: string): ReadonlyArray<string> =>
   text
     .split(",")
@@ -139,9 +148,10 @@ export const listElements = (text: string): ReadonlyArray<string> =>
     .filter((element) => element !== "")
 
 /**
- * An integer value as a JS number.
+ * Parses an integer value as a JS number.
  *
- * **Gotchas** what lies beyond 2^53 (Kafka's "for ever", 2^63-1) becomes `Number.MAX_SAFE_INTEGER`: still for ever.
+ * **Gotchas** values beyond 2^53, such as Kafka's "forever" (2^63-1), become `Number.MAX_SAFE_INTEGER`, which is still
+ * effectively forever.
  */
 export const integerOf = (text: string): number => {
   const value = BigInt(text.trim().replace(/^\+/, ""))
@@ -152,7 +162,7 @@ export const integerOf = (text: string): number => {
 
 export const booleanOf = (text: string): boolean => text.trim().toLowerCase() === "true"
 
-/** Options of the short constructors below. */
+/** Options for `define`. */
 export interface DefinitionOptions {
   readonly min?: bigint | number
   readonly max?: bigint | number
@@ -162,7 +172,7 @@ export interface DefinitionOptions {
   readonly check?: (text: string) => string | undefined
 }
 
-/** One definition; `synonyms` given as bare names have the factor 1. */
+/** Creates a definition. A synonym given as a bare name has the factor 1. */
 export const define = (
   name: string,
   type: ConfigType,
@@ -184,15 +194,18 @@ export const define = (
   ...(options.check === undefined ? {} : { check: options.check })
 })
 
-/** Options of a broker key that may be changed while running, for one broker or for all. */
+/** Options for a broker key that can be changed at run time, for one broker or for the whole cluster. */
 export const CLUSTER_WIDE = { mutability: "cluster-wide" } as const satisfies DefinitionOptions
 
-/** Begins the documentation of a key that only a node with peers reads. */
-export const ALONE = "Has no effect on a node alone. "
-/** Begins that of a key that is accepted, kept and shown, and changes nothing: a test finds keys that nobody reads and that do not say so. */
-export const KEPT = "Kept for Kafka's tools; has no effect here. "
+/** The documentation prefix for a key that only applies to a node with peers. */
+export const ALONE = "Has no effect on a standalone node. "
+/**
+ * The documentation prefix for a key that is accepted, stored and described but has no effect. A test checks that every
+ * unused key has this prefix.
+ */
+export const KEPT = "Accepted for compatibility with Kafka's tools, but has no effect. "
 
-/** Definitions by name, in the order of their names: the order in which they are answered. */
+/** Indexes definitions by name, in the sorted order in which responses list them. */
 export const definitionTable = (definitions: ReadonlyArray<ConfigDefinition>): ReadonlyMap<string, ConfigDefinition> =>
   new Map(
     [...definitions].sort((a, b) => (a.name < b.name ? -1 : 1)).map((definition) => [definition.name, definition])

@@ -1,16 +1,18 @@
 /**
- * Kafka's config providers (KIP-421): `${env:NAME}`, `${file:/path.properties:key}` and `${directory:/path:file}` in values.
+ * Kafka's config providers (KIP-421), which resolve `${env:NAME}`, `${file:/path.properties:key}` and
+ * `${directory:/path:file}` in values.
  *
- * Kafka keeps a placeholder that it cannot resolve as literal text. Here it is an error, so that it never becomes a password.
+ * Kafka keeps an unresolved placeholder as literal text. Here it is an error, so that a placeholder never ends up as a
+ * password.
  */
 import * as Result from "effect/Result"
 import { listElements } from "./ConfigDefinition.ts"
 import { parseProperties } from "./Properties.ts"
 
-/** What the settings of a node may refer to. */
+/** The environment variables and files that a node's settings can refer to. */
 export interface Surroundings {
   readonly env: Readonly<Record<string, string | undefined>>
-  /** The failure says why the file cannot be read. */
+  /** Reads a file. A failure says why the file cannot be read. */
   readonly readText: (path: string) => Result.Result<string, string>
 }
 
@@ -70,7 +72,10 @@ const PROVIDERS: ReadonlyMap<string, Provider> = new Map([
 
 export const PROVIDER_CLASSES: ReadonlyArray<string> = [...PROVIDERS.keys()]
 
-/** The text with its placeholders replaced, by the providers that `values` declare. The failure is a sentence about `name`. */
+/**
+ * Replaces the placeholders in `text`, using the providers declared in `values`. A failure is a message about the key
+ * `name`.
+ */
 export const resolvePlaceholders = (
   name: string,
   text: string,
@@ -82,7 +87,7 @@ export const resolvePlaceholders = (
     const isDeclared = listElements(values.get("config.providers") ?? "").includes(alias)
     const provider = isDeclared ? PROVIDERS.get(values.get(`config.providers.${alias}.class`) ?? "") : undefined
     const parameter = (of: string) => values.get(`config.providers.${alias}.param.${of}`)
-    // The text of an undeclared placeholder is not shown: it may be part of a password.
+    // Do not quote an undeclared placeholder in the error: it may be part of a password.
     const value = provider?.(path ?? "", key, parameter, surroundings) ?? Result.fail(UNDECLARED)
     if (Result.isSuccess(value)) return value.success
     problem ??= `${name} has a placeholder that cannot be resolved: ${value.failure}.`
@@ -91,4 +96,4 @@ export const resolvePlaceholders = (
   return problem === undefined ? Result.succeed(resolved) : Result.fail(problem)
 }
 
-const UNDECLARED = `its provider is not declared. Write, for example, config.providers=env and config.providers.env.class=${PACKAGE}EnvVarConfigProvider`
+const UNDECLARED = "its provider is not declared. Set, for example, config.providers=env and " + `config.providers.env.class=${PACKAGE}EnvVarConfigProvider`

@@ -1,9 +1,10 @@
 /**
- * The configuration of one group (resource type 32): keys of the consumer protocol (KIP-848) that a group may have of its own
- * instead of the broker's.
+ * The configuration of a group (resource type 32): the consumer protocol (KIP-848) keys with which a group can override
+ * the broker's values.
  *
- * A group need not exist to be configured. Deliberately absent: the keys of share and streams groups, which are not served.
- * The broker's limits may have moved since a value was set, so a value in force is always brought within them.
+ * A group can be configured before it exists. Keys for share and streams groups are omitted, because these groups are
+ * not supported. The broker's limits may have changed since a value was set, so the effective value is always clamped
+ * to them.
  */
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { type ConfigDefinition, define, definitionTable, integerOf, invalidReason, shown } from "./ConfigDefinition.ts"
@@ -11,15 +12,15 @@ import { type ConfigDefinition, define, definitionTable, integerOf, invalidReaso
 const group = (name: string, fallback: number, min: number, documentation: string): ConfigDefinition =>
   define(name, "int", fallback, documentation, { min, synonyms: [`group.${name}`], mutability: "cluster-wide" })
 
-/** All group keys, by name, in the order of their names. */
+/** All group config definitions, keyed and sorted by name. */
 export const GROUP_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
-  group("consumer.heartbeat.interval.ms", 5000, 1, "Heartbeat interval told to the members of this consumer group."),
-  group("consumer.session.timeout.ms", 45_000, 1, "A member of this consumer group silent for this long is removed."),
+  group("consumer.heartbeat.interval.ms", 5000, 1, "The heartbeat interval for members of this consumer group."),
+  group("consumer.session.timeout.ms", 45_000, 1, "A member of this consumer group is removed if it sends no heartbeat for this long."),
   group(
     "consumer.assignment.interval.ms",
     1000,
     0,
-    "Least time between two computations of this consumer group's assignment."
+    "The minimum time between two computations of this consumer group's assignment."
   )
 ])
 
@@ -31,7 +32,7 @@ export interface ConsumerGroupSettings {
 
 const NONE: ReadonlyMap<string, string> = new Map()
 
-/** What is in force for a group with these overrides on this broker; undefined where the group has none. */
+/** Returns a group's effective settings on this broker. `overrides` is undefined if the group has none. */
 export const consumerGroupSettings = (
   overrides: ReadonlyMap<string, string> | undefined,
   broker: BrokerConfig
@@ -49,7 +50,7 @@ const inForce = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig, k
   return Math.max(min, Math.min(max, integerOf(own)))
 }
 
-/** Why this set of overrides is not legal for a group: the first sentence, or undefined. */
+/** Returns a message for the first problem with these group overrides, or undefined if they are valid. */
 export const groupConfigsProblem = (
   overrides: ReadonlyMap<string, string>,
   broker: BrokerConfig
@@ -64,7 +65,7 @@ export const groupConfigsProblem = (
   const session = inForce(overrides, broker, "session.timeout.ms")
   return heartbeat < session
     ? undefined
-    : `consumer.heartbeat.interval.ms must be less than consumer.session.timeout.ms (${heartbeat} and ${session} would be in force).`
+    : "consumer.heartbeat.interval.ms must be less than consumer.session.timeout.ms (the effective values would " + `be ${heartbeat} and ${session}).`
 }
 
 const outOfBrokersLimits = (name: string, text: string, broker: BrokerConfig): string | undefined => {

@@ -1,12 +1,14 @@
 /**
- * JAAS configuration, tokenized as Kafka and Java do: `Module required name="value" other=bare;`, with comments and escapes.
+ * Parser for JAAS configuration, tokenized as in Kafka and Java: `Module required name="value" other=bare;`, with
+ * comments and escapes.
  *
- * The module name, the flag and the last semicolon may be missing. Errors never quote the text, because it holds passwords.
+ * The module name, the flag and the last semicolon are optional. Errors never quote the text, because it contains
+ * passwords.
  */
 import * as Result from "effect/Result"
 
 export interface LoginModule {
-  /** The Java class; undefined if the entry has only options. */
+  /** The Java class name, or undefined if the entry has only options. */
   readonly name: string | undefined
   readonly options: ReadonlyMap<string, string>
 }
@@ -17,7 +19,7 @@ interface Token {
   readonly text: string
 }
 
-/** One slash begins a comment too, as in Java's StreamTokenizer. */
+/** A single slash also starts a comment, as in Java's StreamTokenizer. */
 const SKIPPED = String.raw`[\0- ]+|/\*[\s\S]*?\*/|/(?!\*).*`
 const QUOTED = String.raw`"((?:[^"\\]|\\[\s\S])*)"|'((?:[^'\\]|\\[\s\S])*)'`
 /** Braces are ordinary characters in a property and delimit sections in a file. */
@@ -65,11 +67,11 @@ const modulesOf = (tokens: ReadonlyArray<Token>): Result.Result<ReadonlyArray<Lo
   return Result.succeed(modules)
 }
 
-/** The value of `sasl.jaas.config`. */
+/** Parses the value of `sasl.jaas.config`. */
 export const parseJaas = (text: string): Result.Result<ReadonlyArray<LoginModule>, string> =>
   Result.flatMap(tokensOf(text, PROPERTY_TOKEN), modulesOf)
 
-/** The sections of a JAAS file by name: `KafkaServer { … };`. */
+/** Parses a JAAS file into its named sections, such as `KafkaServer { … };`. */
 export const parseJaasFile = (text: string): Result.Result<ReadonlyMap<string, ReadonlyArray<LoginModule>>, string> =>
   Result.flatMap(tokensOf(text, FILE_TOKEN), (tokens) => {
     const sections = new Map<string, ReadonlyArray<LoginModule>>()
@@ -86,14 +88,16 @@ export const parseJaasFile = (text: string): Result.Result<ReadonlyMap<string, R
     return Result.succeed(sections)
   })
 
-/** A brace is escaped so that no value looks like a placeholder. */
+/** Quotes a value. Braces are escaped so that no value looks like a placeholder. */
 const quoted = (text: string): string => `"${text.replace(/["\\{]/g, "\\$&")}"`
 
-/** Text that `parseJaas` reads back as these options. */
+/** Formats options as text that `parseJaas` can read back. */
 export const jaasText = (options: Iterable<readonly [name: string, value: string]>): string =>
   `required ${Array.from(options, ([name, value]) => `${quoted(name)}=${quoted(value)}`).join(" ")};`
 
-/** Passwords by user name, from the options `user_NAME`. The first entry that names a user wins, as in Kafka. */
+/**
+ * Returns passwords by user name, from the `user_NAME` options. The first entry that names a user wins, as in Kafka.
+ */
 export const jaasUsers = (modules: ReadonlyArray<LoginModule>): ReadonlyMap<string, string> =>
   new Map(
     modules

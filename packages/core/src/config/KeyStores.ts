@@ -1,32 +1,35 @@
 /**
- * Files of keys and certificates that are not PEM, told by their first bytes since names are often wrong, and the command that makes
- * of each what is read here, as a sentence without its full stop.
+ * Key store formats. A format is detected from the file's first bytes, because file extensions are often wrong. This
+ * module also builds the conversion hints for error messages, each a sentence without its final period.
  */
 export type StoreFormat = "PEM" | "PKCS12" | "JKS"
 
 const PEM_BEGIN = "-----BEGIN "
-/** JKS and its successor JCEKS. */
+/** The magic numbers of JKS and its successor JCEKS. */
 const JAVA = [0xfeedfeed, 0xcececece]
-/** A sequence in DER: a PKCS12 store begins so, and a bare certificate. */
+/** The DER sequence tag, which starts both a PKCS12 store and a bare certificate. */
 const SEQUENCE = 0x30
 
-/** Undefined: none of them. */
+/** Detects the format of a store. Returns undefined if it is not recognized. */
 export const storeFormat = (bytes: Uint8Array): StoreFormat | undefined => {
   if (bytes.length >= 4 && JAVA.includes(new DataView(bytes.buffer, bytes.byteOffset).getUint32(0))) return "JKS"
   if (bytes[0] === SEQUENCE) return "PKCS12"
   return new TextDecoder().decode(bytes).includes(PEM_BEGIN) ? "PEM" : undefined
 }
 
-/** For a certificate and its key. */
+/** Returns a hint for converting a JKS store that holds a certificate and its key. */
 export const keysFromJava = (file: string): string =>
-  `This converts the store to PKCS12: "keytool -importkeystore -srckeystore ${file} -destkeystore broker.p12 -deststoretype PKCS12"`
+  `To convert the store to PKCS12, run "keytool -importkeystore -srckeystore ${file} -destkeystore broker.p12 ` + `-deststoretype PKCS12"`
 
-/** `legacy`: also what was encrypted as it was usual before 2021. The new file's key is encrypted, too. */
+/**
+ * Returns a hint for converting a PKCS12 store to PEM. `-legacy` also reads the encryption that was common before 2021.
+ * The key in the new file is encrypted too.
+ */
 export const keysFromPkcs12 = (file: string): string =>
-  `This makes PEM of it, with the password that you choose there as ssl.key.password: "openssl pkcs12 -legacy -in ${file} -out broker.pem"`
+  `To convert it to PEM, run "openssl pkcs12 -legacy -in ${file} -out broker.pem" and set ssl.key.password to ` + "the password that you choose"
 
-/** For the authorities that others are signed by. */
+/** Returns a hint for converting a store of CA certificates to PEM. */
 export const authoritiesFrom = (format: StoreFormat, file: string): string =>
   format === "JKS"
-    ? `This makes PEM of it: "keytool -list -rfc -keystore ${file} > ca.pem"`
-    : `This makes PEM of it: "openssl pkcs12 -in ${file} -nokeys -out ca.pem"`
+    ? `To convert it to PEM, run "keytool -list -rfc -keystore ${file} > ca.pem"`
+    : `To convert it to PEM, run "openssl pkcs12 -in ${file} -nokeys -out ca.pem"`

@@ -1,5 +1,5 @@
 /**
- * The settings of one listener, with Kafka's fallback: `listener.name.<listener>.<mechanism>.<key>`, then
+ * Per-listener settings, with Kafka's fallback order: `listener.name.<listener>.<mechanism>.<key>`, then
  * `listener.name.<listener>.<key>`, then `<key>`.
  */
 import type { BrokerConfig } from "./BrokerConfig.ts"
@@ -13,12 +13,15 @@ export interface Listener {
 
 export interface ListenerKey {
   readonly listener: string
-  /** Lower case: `scram-sha-256`. */
+  /** The SASL mechanism in lowercase, such as `scram-sha-256`. */
   readonly mechanism: string | undefined
   readonly key: string
 }
 
-/** An environment variable cannot hold "-" and turns "_" into ".", so a listener or a mechanism may be written with dots. */
+/**
+ * Listener and mechanism names may be written with dots, because environment variable names cannot contain "-" and
+ * their "_" is mapped to ".".
+ */
 const MECHANISM = String.raw`(?:(plain|scram[._-]sha[._-](?:256|512)|oauthbearer|gssapi)\.)?`
 const SECURITY_KEY = String.raw`(?:ssl|sasl)\.(?!.*\b(?:ssl|sasl|connections)\.).+|connections\.max\.reauth\.ms`
 const PREFIXED = [
@@ -26,7 +29,7 @@ const PREFIXED = [
   new RegExp(String.raw`^listener\.name\.([^.]+)\.${MECHANISM}(.+)$`, "i")
 ]
 
-/** Undefined if the name has no listener prefix. */
+/** Splits a listener-prefixed key into its parts. Returns undefined if the name has no listener prefix. */
 export const parseListenerKey = (name: string): ListenerKey | undefined => {
   const match = PREFIXED[0]!.exec(name) ?? PREFIXED[1]!.exec(name)
   if (match === null) return undefined
@@ -36,16 +39,16 @@ export const parseListenerKey = (name: string): ListenerKey | undefined => {
 export const listenerKey = (listener: string, key: string, mechanism?: string): string =>
   `listener.name.${listener}.${mechanism === undefined ? "" : `${mechanism}.`}`.toLowerCase() + key
 
-/** The definition of a broker config, with or without a listener prefix. */
+/** Returns the definition of a broker config, with or without a listener prefix. */
 export const definitionOf = (name: string): ConfigDefinition | undefined => {
   const definition = BROKER_CONFIGS.get(parseListenerKey(name)?.key ?? name)
   return definition === undefined || definition.name === name ? definition : { ...definition, name }
 }
 
 /**
- * The configuration as one listener, or one of its SASL mechanisms, sees it.
+ * Returns the effective configuration for a listener, or for one of its SASL mechanisms.
  *
- * Only static prefixed values count: earlier releases stored any prefixed key at run time without checking it.
+ * Only static prefixed values apply, because earlier releases stored any dynamic prefixed key without validating it.
  */
 export const listenerView = (broker: BrokerConfig, listener: string, mechanism?: string): BrokerConfig => {
   const own = new Map(broker.dynamicOwn)
@@ -59,7 +62,7 @@ export const listenerView = (broker: BrokerConfig, listener: string, mechanism?:
 
 export type ClientAuth = "none" | "requested" | "required"
 
-/** Whether a listener asks clients for a certificate. SASL_SSL obeys only the prefixed key (KIP-684). */
+/** Returns whether a listener asks clients for a certificate. SASL_SSL obeys only the prefixed key (KIP-684). */
 export const clientAuthOf = (
   broker: { readonly text: (name: string) => string | null | undefined },
   { name, protocol }: Listener

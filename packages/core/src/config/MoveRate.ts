@@ -1,7 +1,8 @@
 /**
- * The limits on copying records to new replicas, under the names that `kafka-reassign-partitions --throttle` sets.
+ * The reassignment throttles, which limit how fast records are copied to new replicas. They have the names that
+ * `kafka-reassign-partitions --throttle` sets.
  *
- * As in Kafka the keys are set at run time only, and are not among those that every broker lists.
+ * As in Kafka, these keys can only be set dynamically, and are not in the list of configs that every broker describes.
  */
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { CLUSTER_WIDE, define, integerOf, invalidReason } from "./ConfigDefinition.ts"
@@ -10,7 +11,7 @@ export const MOVE_RATE = define(
   "leader.replication.throttled.rate",
   "long",
   null,
-  "Bytes a second that a node copies to replicas that are being added, over all partitions that it leads.",
+  "The maximum bytes per second that a node sends to replicas being added, across all partitions that it leads.",
   { min: 0, ...CLUSTER_WIDE }
 )
 
@@ -18,13 +19,16 @@ export const INTAKE_RATE = define(
   "follower.replication.throttled.rate",
   "long",
   null,
-  "Bytes a second that are copied to the replicas that are being added to a node, from all their leaders together.",
+  "The maximum bytes per second that a node receives for replicas being added to it, from all leaders combined.",
   { min: 0, ...CLUSTER_WIDE }
 )
 
 export const MOVE_RATES = new Map([MOVE_RATE, INTAKE_RATE].map((rate) => [rate.name, rate]))
 
-/** Undefined: no limit. Stored metadata may hold any text under these keys. */
+/**
+ * Parses a rate. Returns undefined (no limit) if it is unset or invalid, since stored metadata may hold any text under
+ * these keys.
+ */
 export const rateOf = (text: string | null | undefined): number | undefined =>
   typeof text === "string" && invalidReason(MOVE_RATE, text) === undefined ? integerOf(text) : undefined
 

@@ -1,6 +1,6 @@
 /**
- * Java's properties format, as Kafka's own `server.properties` is written: `key=value`, `key: value` or `key value`, comments
- * with # or !, a backslash at the end of a line that goes on, and backslash escapes.
+ * Parser for the Java properties format of Kafka's `server.properties`: `key=value`, `key: value` or `key value`,
+ * comments with # or !, line continuation with a trailing backslash, and backslash escapes.
  */
 export interface Property {
   readonly name: string
@@ -15,7 +15,7 @@ const plain = (text: string): string =>
     code === undefined ? (ESCAPES[char] ?? char) : String.fromCharCode(Number.parseInt(code, 16))
   )
 
-/** A line goes on when it ends in an odd number of backslashes. */
+/** Whether the line continues on the next one, which is the case if it ends in an odd number of backslashes. */
 const goesOn = (line: string): boolean => (/\\*$/.exec(line)?.[0].length ?? 0) % 2 === 1
 
 export function parseProperties(text: string): ReadonlyArray<Property> {

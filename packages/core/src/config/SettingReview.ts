@@ -1,8 +1,9 @@
 /**
- * Applies the rule of `SettingRule.ts` to all broker configs of one node, whatever their source, and reports every problem.
+ * Validates all broker configs of a node, from any source, against the policy in `SettingRule.ts`, and reports every
+ * problem.
  *
- * The result has no placeholders, no harmless keys of Kafka, and listener keys in their canonical spelling. The users of a JAAS file
- * become JAAS keys of the listeners.
+ * In the result, placeholders are resolved, harmless Kafka keys are dropped, and listener keys have their canonical
+ * spelling. Users from a JAAS file become per-listener JAAS keys.
  */
 import * as Result from "effect/Result"
 import { BrokerConfig } from "./BrokerConfig.ts"
@@ -21,7 +22,7 @@ import {
 import { JAAS_FILE, KERBEROS_KEY, verdictOf } from "./SettingRule.ts"
 
 export interface SettingProblem {
-  /** The key, as it was written. */
+  /** The key as the user wrote it. */
   readonly name: string
   readonly message: string
 }
@@ -35,7 +36,7 @@ export interface Review {
 }
 
 export interface ReviewedNode {
-  /** Undefined if the listeners are invalid: the checks that need them are skipped. */
+  /** The node's listeners. Undefined if they are invalid, in which case the checks that need them are skipped. */
   readonly listeners: ReadonlyArray<Listener> | undefined
   readonly hasPeers: boolean
   readonly surroundings: Surroundings
@@ -60,12 +61,12 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
     const verdict = verdictOf(name, value)
     if (verdict.kind === "rejected") report(name, verdict.message)
     else if (verdict.kind === "unknown") {
-      report(name, `${name} is not a broker config that chronik-effect knows: check the spelling, or leave it out.`)
+      report(name, `${name} is not a known broker config. Check the spelling or remove it.`)
     } else if (verdict.kind === "harmless" && !BROKER_CONFIGS.has(name)) harmless.push(name)
     else if (Result.isFailure(resolved)) report(name, resolved.failure)
     else if (!name.startsWith("config.providers")) {
       const canonical = canonicalName(name, given, node.listeners)
-      // Templates leave the keys of unused listeners empty.
+      // Config templates leave the keys of unused listeners empty.
       if (value === "" && Result.isFailure(canonical)) continue
       const kept = Result.flatMap(checkedValue(name, value), () => canonical)
       if (Result.isFailure(kept)) report(name, kept.failure)
@@ -81,7 +82,7 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
   ) {
     report(
       kerberos,
-      `${kerberos} asks for Kerberos, which is not supported. Set sasl.enabled.mechanisms=SCRAM-SHA-512.`
+      `${kerberos} configures Kerberos, which is not supported. Set sasl.enabled.mechanisms=SCRAM-SHA-512.`
     )
   }
   takeJaasFile(values, node, report)
@@ -105,14 +106,14 @@ const checkedValue = (name: string, value: string): Result.Result<string, string
   const reason = definition === undefined ? undefined : invalidReason(definition, value)
   if (reason !== undefined) return Result.fail(`${reason}.`)
   if (name.endsWith("sasl.oauthbearer.jwks.endpoint.url") && !/^$|^(file:|https?:\/\/[^/@]+(\/|$))/i.test(value)) {
-    return Result.fail(`${name} must begin with https://, http:// or file: and must not hold a user or a password.`)
+    return Result.fail(`${name} must start with https://, http:// or file: and must not contain a user name or password.`)
   }
   if (!name.endsWith("sasl.jaas.config")) return Result.succeed(value)
   const problem = Result.match(parseJaas(value), { onFailure: (why) => why, onSuccess: modulesProblem })
   return problem === undefined
     ? Result.succeed(value)
     : Result.fail(
-        `${name} cannot be used: ${problem}. Write org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME="PASSWORD";`
+        `${name} cannot be used: ${problem}. Use the form ` + `org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME="PASSWORD";`
       )
 }
 
@@ -130,12 +131,15 @@ const canonicalName = (
     names.find((one) => dotted(one) === dotted(prefixed.listener))
   return meant === undefined
     ? Result.fail(
-        `${name} is for a listener that this node does not have. Name one of ${names.join(", ")}, or remove it.`
+        `${name} is for a listener that this node does not have. Use one of ${names.join(", ")}, or remove the key.`
       )
     : Result.succeed(listenerKey(meant, prefixed.key, prefixed.mechanism))
 }
 
-/** As in Kafka: a listener's own JAAS key, else the section `<listener>.KafkaServer`, else `KafkaServer`. Only PLAIN has users there. */
+/**
+ * Imports users from the JAAS file. As in Kafka, a listener's own JAAS key comes first, then the section
+ * `<listener>.KafkaServer`, then `KafkaServer`. Only PLAIN defines users in the file.
+ */
 const takeJaasFile = (values: Values, { listeners = [], surroundings }: ReviewedNode, report: Report): void => {
   const path = values.get(JAAS_FILE)
   values.delete(JAAS_FILE)
@@ -168,21 +172,24 @@ const checkMembership = (values: Values, { listeners, hasPeers }: ReviewedNode, 
   if (!roles.includes("broker") || (!roles.includes("controller") && !hasPeers)) {
     report(
       "process.roles",
-      "process.roles must be broker,controller here. To join a cluster, give its nodes with --peer."
+      "process.roles must be broker,controller on this node. To join a cluster, list its nodes with --peer."
     )
   }
   const key = "inter.broker.listener.name"
   const between = listeners?.find(({ name }) => name === values.get(key)?.toUpperCase())
-  // TLS is not switched on implicitly: a node of an earlier release with the same file speaks plaintext to its peers.
+  // Do not enable TLS implicitly: a node that runs an earlier release with the same file uses plaintext with its peers.
   if (hasPeers && between?.protocol.endsWith("SSL") && !values.has("security.inter.broker.protocol")) {
     report(
       key,
-      `${key} asks for TLS between nodes. Set security.inter.broker.protocol=SSL on all nodes at once, or PLAINTEXT to do without.`
+      `${key} implies TLS between nodes. Set security.inter.broker.protocol=SSL on all nodes at once, or set ` + "it to PLAINTEXT to run without TLS."
     )
   }
 }
 
-/** With these empty values Kafka does not start, or accepts no client on the listener. A default in their place would accept some. */
+/**
+ * Rejects empty values with which Kafka would fail to start or would accept no clients on the listener. Falling back to
+ * the default would let some clients in.
+ */
 const checkEmptyValues = (broker: BrokerConfig, listener: Listener, report: Report): void => {
   const reject = (keys: ReadonlyArray<string>, instead: string) => {
     const key = keys.find((one) => broker.staticValues.has(one))
@@ -192,27 +199,27 @@ const checkEmptyValues = (broker: BrokerConfig, listener: Listener, report: Repo
   const own = (key: string, mechanism?: string) => listenerKey(listener.name, key, mechanism)
   const view = listenerView(broker, listener.name)
   if (clientAuthOf(broker, listener) !== "none") {
-    if (listener.protocol === "SSL") reject([own(MAPPING_RULES), MAPPING_RULES], "Write DEFAULT")
+    if (listener.protocol === "SSL") reject([own(MAPPING_RULES), MAPPING_RULES], "Set it to DEFAULT")
     if (!TRUST_STORE.some((key) => view.text(key))) {
-      for (const key of TRUST_STORE) reject([own(key), key], "Give the authorities of the clients' certificates")
+      for (const key of TRUST_STORE) reject([own(key), key], "Provide the CA certificates that sign the client certificates")
     }
   }
   if (!listener.protocol.startsWith("SASL")) return
-  reject([own(MECHANISMS), MECHANISMS], "List mechanisms, such as SCRAM-SHA-512")
-  for (const mechanism of view.list(MECHANISMS)) reject([own("sasl.jaas.config", mechanism)], "Write a login module")
+  reject([own(MECHANISMS), MECHANISMS], "List at least one mechanism, such as SCRAM-SHA-512")
+  for (const mechanism of view.list(MECHANISMS)) reject([own("sasl.jaas.config", mechanism)], "Specify a login module")
   if (listenerView(broker, listener.name, "OAUTHBEARER").text("sasl.oauthbearer.jwks.endpoint.url")) {
-    reject([own(NAME_CLAIM, "OAUTHBEARER"), own(NAME_CLAIM), NAME_CLAIM], "Write sub")
+    reject([own(NAME_CLAIM, "OAUTHBEARER"), own(NAME_CLAIM), NAME_CLAIM], "Set it to sub")
   }
 }
 
-/** Returns warnings. */
+/** Reports the errors in a listener's settings and returns the warnings. */
 const checkListener = (broker: BrokerConfig, listener: Listener, report: Report): ReadonlyArray<string> => {
   const { name, protocol } = listener
   const [authKey, mechanismsKey] = [listenerKey(name, "ssl.client.auth"), listenerKey(name, "sasl.enabled.mechanisms")]
   if (!protocol.endsWith("SSL") && (broker.text(authKey) ?? "none") !== "none") {
     report(
       authKey,
-      `${authKey} needs TLS, but the listener is ${protocol}. Make it SSL or SASL_SSL, or remove the key.`
+      `${authKey} requires TLS, but the listener is ${protocol}. Change the listener to SSL or SASL_SSL, or ` + "remove the key."
     )
   }
   const listedIn = [mechanismsKey, "sasl.enabled.mechanisms"].find((key) => broker.staticValues.has(key))

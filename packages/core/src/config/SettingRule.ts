@@ -1,8 +1,9 @@
 /**
- * The rule for broker configs: a setting about security or cluster membership is obeyed as Kafka obeys it, or it is rejected with a
- * message that says what to write instead. Other settings of Kafka that have no meaning here are harmless.
+ * The policy for broker configs. A setting about security or cluster membership is either obeyed as in Kafka, or
+ * rejected with a message that says what to use instead. Other Kafka settings that have no meaning here are classified
+ * as harmless.
  *
- * This module judges one key at a time. `SettingReview.ts` judges a node's settings together.
+ * This module checks one key at a time. `SettingReview.ts` checks a node's settings as a whole.
  */
 import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
 import { KEPT, listElements, shown } from "./ConfigDefinition.ts"
@@ -11,28 +12,28 @@ import { type ListenerKey, listenerKey, parseListenerKey } from "./ListenerConfi
 
 export type Verdict =
   | { readonly kind: "obeyed" | "harmless" }
-  /** Not a config of Kafka or of this broker, and not about security. */
+  /** The key is unknown to both Kafka and this broker, and is not about security. */
   | { readonly kind: "unknown" }
   | { readonly kind: "rejected"; readonly message: string }
 
-/** A system property in Kafka, a broker config here. */
+/** The path of the JAAS file. It is a system property in Kafka and a broker config here. */
 export const JAAS_FILE = "java.security.auth.login.config"
 
 export const KERBEROS_KEY = /(^|\.)(sasl\.kerberos|gssapi)\./
 
 const SECURITY = "org.apache.kafka.common.security."
 const NO_JAVA = "names a Java class, which this broker cannot load"
-const USE_PEER = "Set it in a server.properties file (--config), or give each node with --peer"
+const USE_PEER = "Set it in a server.properties file (--config), or list each node with --peer"
 
-/** Keys that are rejected unless their value is one of `harmless`: the values that ask for what this broker does anyway. */
+/** Keys that are rejected unless their value is in `harmless`, the values that match what this broker does anyway. */
 const UNSUPPORTED: ReadonlyMap<string, readonly [reason: string, ...harmless: ReadonlyArray<string>]> = new Map([
   ["alter.config.policy.class.name", [`${NO_JAVA}. Remove it, and restrict ALTER_CONFIGS with ACLs`]],
   ["create.topic.policy.class.name", [`${NO_JAVA}. Remove it, and restrict CREATE with ACLs`]],
   ["client.quota.callback.class", [`${NO_JAVA}. Remove it, and set client quotas with AlterClientQuotas`]],
-  ["security.providers", [`${NO_JAVA}. Remove it: TLS uses the OpenSSL of Node.js`]],
-  ["ssl.provider", ["names a Java security provider. Remove it: TLS uses the OpenSSL of Node.js", "SunJSSE"]],
-  ["ssl.trustmanager.algorithm", ["is not supported with this value. Write PKIX", "PKIX", "SunX509", "X509"]],
-  ["ssl.keymanager.algorithm", ["is not supported with this value. Write PKIX", "PKIX", "SunX509", "NewSunX509"]],
+  ["security.providers", [`${NO_JAVA}. Remove it: TLS uses Node.js's OpenSSL`]],
+  ["ssl.provider", ["names a Java security provider. Remove it: TLS uses Node.js's OpenSSL", "SunJSSE"]],
+  ["ssl.trustmanager.algorithm", ["is not supported with this value. Set it to PKIX", "PKIX", "SunX509", "X509"]],
+  ["ssl.keymanager.algorithm", ["is not supported with this value. Set it to PKIX", "PKIX", "SunX509", "NewSunX509"]],
   [
     "ssl.engine.factory.class",
     [`${NO_JAVA}. Remove it, and set ssl.keystore.location`, `${SECURITY}ssl.DefaultSslEngineFactory`]
@@ -67,23 +68,24 @@ const UNSUPPORTED: ReadonlyMap<string, readonly [reason: string, ...harmless: Re
   ["controller.quorum.auto.join.enable", [`cannot be set here. ${USE_PEER}`, "false"]],
   [
     "zookeeper.connect",
-    ["asks for ZooKeeper, which this broker does not use. Remove it, and give each node with --peer"]
+    ["configures ZooKeeper, which this broker does not use. Remove it, and list each node with --peer"]
   ],
-  ["cordoned.log.dirs", ['is not supported. Remove it, and empty the node with "chronik-effect cluster remove-node"']]
+  ["cordoned.log.dirs", ['is not supported. Remove it, and decommission the node with "chronik-effect cluster remove-node"']]
 ])
 
 const anyOf = (patterns: string): RegExp =>
   new RegExp(`^(?:${patterns.trim().replaceAll(".", "\\.").replaceAll("*", ".+").split(/\s+/).join("|")})$`)
 
 const HARMLESS = [
-  // How a Kafka broker logs in to other brokers, and client keys. Nodes here authenticate with the cluster secret.
+  // Client-side keys, and keys for authentication between Kafka brokers. Nodes here authenticate with the cluster
+  // secret.
   anyOf(`sasl.mechanism sasl.mechanism.inter.broker.protocol sasl.mechanism.controller.protocol security.protocol
     sasl.client.callback.handler.class sasl.login.* sasl.oauthbearer.assertion.* sasl.oauthbearer.client.credentials.*
     sasl.oauthbearer.jwt.retriever.class sasl.oauthbearer.scope sasl.oauthbearer.token.endpoint.url`),
-  // These decide nothing about who is accepted. GSSAPI cannot be enabled.
+  // These keys do not affect which clients are accepted. GSSAPI cannot be enabled.
   anyOf(`sasl.kerberos.* sasl.oauthbearer.scope.claim.name sasl.oauthbearer.jwks.endpoint.retry.* ssl.protocol
     ssl.secure.random.implementation early.start.listeners`),
-  // Tuning of Kafka's own quorum, threads and timers.
+  // Tuning for Kafka's own quorum, threads and timers.
   anyOf(`controller.quorum.*.ms controller.quorum.*.bytes controller.performance.* controller.socket.timeout.ms
     metadata.log.* metadata.max.* internal.metadata.* initial.broker.registration.timeout.ms server.max.startup.time.ms
     socket.connection.setup.* log.initial.task.delay.ms producer.id.expiration.check.interval.ms
@@ -96,19 +98,20 @@ const HARMLESS = [
 const ABOUT_SECURITY =
   /^(ssl|sasl|tls|security|authorizer|principal|super|delegation|allow\.everyone|listener\.name|config\.providers|java\.security|controller\.quorum|ldap|plain|scram|oauthbearer|\w+\.authorizer|connections\.max\.reauth)\b/i
 const PER_LISTENER = /^(ssl\.|sasl\.(?!server\.max)|connection\.failed\.|connections\.max\.reauth)/
-/** Every listener may have its own, and they can change at run time. */
+/** Limits that can be set per listener and changed at run time. */
 const LISTENER_LIMITS = ["max.connections", "max.connection.creation.rate"]
 const PER_MECHANISM = /^(sasl\.(jaas|oauthbearer)\.|connections\.max\.reauth)/
 const PROVIDER_KEY = /^config\.providers(\.[^.]+\.(class|param\.(allowed\.paths|allowlist\.pattern)))?$/
 
 export const isAboutSecurity = (name: string): boolean => ABOUT_SECURITY.test(name)
 
-/** For these keys Kafka treats an empty value like none. */
+/** The keys for which Kafka treats an empty value as unset. */
 const UNSET_IF_EMPTY = /(^allow\.everyone\..*|^java\.security\..*|store\.type)$/
 
 /**
- * Whether an empty value counts as a value. In Kafka it does: it replaces the default and, for a listener, the node's value, and it is
- * invalid for a number or a choice. Outside of security an empty value is treated as unset here.
+ * Whether an empty value is kept for this key. In Kafka, an empty value overrides the default (and, for a listener, the
+ * node-wide value) and is invalid for a number or an enum. This broker does the same for security settings and
+ * connection limits, and treats other empty values as unset.
  */
 export const keepsEmptyValue = (name: string): boolean =>
   (isAboutSecurity(name) || name.startsWith("max.connection")) &&
@@ -121,7 +124,7 @@ const verdictOfKey = (name: string, key: string, value: string): Verdict => {
   const definition = BROKER_CONFIGS.get(key)
   if (definition !== undefined) return { kind: definition.documentation.startsWith(KEPT) ? "harmless" : "obeyed" }
   if (PROVIDER_KEY.test(key) && key.endsWith(".class") && !PROVIDER_CLASSES.includes(value)) {
-    return rejected(name, `${NO_JAVA}. Write one of ${PROVIDER_CLASSES.join(", ")}`)
+    return rejected(name, `${NO_JAVA}. Use one of ${PROVIDER_CLASSES.join(", ")}`)
   }
   if (PROVIDER_KEY.test(key) || key === JAAS_FILE) return { kind: "obeyed" }
   const [reason, ...harmless] = UNSUPPORTED.get(key) ?? []
@@ -143,15 +146,15 @@ const verdictOfPrefixed = (name: string, { listener, mechanism, key }: ListenerK
   if (PER_LISTENER.test(key) || LISTENER_LIMITS.includes(key)) {
     return mechanism === undefined || PER_MECHANISM.test(key)
       ? verdict
-      : rejected(name, `does not depend on the mechanism. Write ${shown(listenerKey(listener, key))}`)
+      : rejected(name, `cannot be set per mechanism. Use ${shown(listenerKey(listener, key))}`)
   }
   // Kafka ignores the prefixed form of every other key.
   return isAboutSecurity(key) || key.startsWith("max.connections")
-    ? rejected(name, `cannot be set for one listener. Write ${key} for the whole node`)
+    ? rejected(name, `cannot be set per listener. Set ${key} for the whole node`)
     : { kind: "harmless" }
 }
 
-/** The class of one broker config. Whether the value of an obeyed key is valid is checked by its definition. */
+/** Classifies one broker config. The value of an obeyed key is validated separately, by its definition. */
 export const verdictOf = (name: string, value: string): Verdict => {
   const prefixed = parseListenerKey(name)
   return prefixed === undefined
@@ -159,13 +162,17 @@ export const verdictOf = (name: string, value: string): Verdict => {
     : verdictOfPrefixed(name, prefixed, value.trim())
 }
 
-/** The keys of a listener's key store and trust store: the TLS settings that can change while the node runs. */
+/**
+ * Whether the key belongs to a listener's key store or trust store. These are the TLS settings that can change at run
+ * time.
+ */
 export const isStoreKey = (key: string): boolean => /^ssl\.(keystore\.|truststore\.|key\.password$)/.test(key)
 
 /**
- * Why a key cannot be set at run time, because it would not take effect; undefined if it can.
+ * Returns why a dynamic change to the key would not take effect, or undefined if the key can be set at run time.
  *
- * `protocols` is the node's `listener.security.protocol.map`, or undefined for the default of all nodes.
+ * `protocols` is the node's `listener.security.protocol.map`, or undefined if the change is to the cluster-wide
+ * default.
  */
 export const runTimeProblem = (name: string, value: string, protocols: string | undefined): string | undefined => {
   const verdict = verdictOf(name, value)
@@ -175,12 +182,12 @@ export const runTimeProblem = (name: string, value: string, protocols: string | 
   if (!isStoreKey(key) && !LISTENER_LIMITS.includes(key)) {
     return `${shown(name)} cannot be changed at run time. Change it in the node's configuration and restart the node.`
   }
-  if (protocols === undefined) return `${shown(name)} belongs to one node. Give the broker id.`
+  if (protocols === undefined) return `${shown(name)} is a per-broker config. Specify the broker id.`
   const fitting = listElements(protocols)
     .filter((pair) => LISTENER_LIMITS.includes(key) || pair.endsWith("SSL"))
     .map((pair) => listenerKey(pair.split(":")[0]!, key))
   if (listener !== undefined && fitting.includes(name)) return undefined
   return fitting.length === 0
     ? `${shown(name)} has no effect, because this node has no TLS listener.`
-    : `${shown(name)} does not name a listener that it applies to. Write ${fitting.join(" or ")}.`
+    : `${shown(name)} does not name a listener that it applies to. Use ${fitting.join(" or ")}.`
 }

@@ -1,9 +1,9 @@
 /**
- * The configuration keys of a topic, as Apache Kafka 4.x names them.
+ * Definitions of the topic configs, as named in Apache Kafka 4.x.
  *
- * Every key is accepted, kept and shown; the documentation of a key that changes nothing here says so. A topic's value is its
- * override, else the broker's value under the synonyms, else the default: `topicConfigValue`. The parsed form that the
- * partitions use is `TopicSettings`.
+ * Every key is accepted, stored and described. If a key has no effect here, its documentation says so.
+ * `topicConfigValue` resolves a value: the topic's override first, then the broker's synonyms, then the default.
+ * Partitions use the parsed form, `TopicSettings`.
  */
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import {
@@ -24,19 +24,18 @@ const HOUR_MS = 3_600_000
 const MIB = 1024 * 1024
 
 /**
- * Upper bound of `max.message.bytes`. A batch is one frame of the write-ahead log and a frame must fit one 16 MiB chunk of the
- * commit ring, with room for the block's header.
+ * The upper bound for `max.message.bytes`. A batch is stored as one WAL record, which must fit in one 16 MiB chunk of
+ * the commit ring together with the block header.
  */
 export const MAX_MESSAGE_BYTES_LIMIT = 16 * MIB - 64 * 1024
 
-/** The rule of `max.message.bytes` and `message.max.bytes`. */
+/** Validates `max.message.bytes` and `message.max.bytes`. */
 export const messageBytesProblem = (text: string): string | undefined =>
   BigInt(text) > BigInt(MAX_MESSAGE_BYTES_LIMIT)
-    ? `chronik-effect stores a batch in one frame of its log, so a batch may have at most ${MAX_MESSAGE_BYTES_LIMIT} bytes ` +
-      "(16 MiB - 64 KiB): choose a smaller value, or let the producer send smaller batches"
+    ? "chronik-effect stores each batch as one record in its write-ahead log, so a batch can be at most " + `${MAX_MESSAGE_BYTES_LIMIT} bytes (16 MiB - 64 KiB). Choose a smaller value, or configure the producer to ` + "send smaller batches"
     : undefined
 
-/** `partition:broker` pairs, or `*`. */
+/** Validates a list of `partition:broker` pairs, or `*`. */
 const throttledReplicasProblem = (text: string): string | undefined =>
   text === "" || text === "*" || listElements(text).every((pair) => /^\d+:\d+$/.test(pair))
     ? undefined
@@ -58,7 +57,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     "list",
     "delete",
     ["log.cleanup.policy"],
-    "What happens to old records: delete removes whole segments past the retention limits, compact keeps the last record of each key, both together do both.",
+    "How old records are cleaned up. delete removes whole segments that exceed the retention limits, and " + "compact keeps the latest record for each key. The two can be combined.",
     { values: ["compact", "delete"] }
   ),
   topic(
@@ -66,7 +65,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     "long",
     7 * 24 * HOUR_MS,
     ["log.retention.ms", ["log.retention.minutes", 60_000], ["log.retention.hours", HOUR_MS]],
-    "How long records are kept when the policy is delete, by their timestamps; -1 keeps them whatever their age.",
+    "How long records are retained under the delete policy, based on their timestamps. -1 means no time limit.",
     { min: -1 }
   ),
   topic(
@@ -74,14 +73,14 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     "long",
     -1,
     ["log.retention.bytes"],
-    "How large one partition may grow before its oldest segments are deleted; -1 sets no limit."
+    "The size that a partition can reach before its oldest segments are deleted. -1 means no size limit."
   ),
   topic(
     "delete.retention.ms",
     "long",
     24 * HOUR_MS,
     ["log.cleaner.delete.retention.ms"],
-    "How long compaction keeps tombstones, so that a reader from the beginning still sees the deletion.",
+    "How long compaction retains tombstones, so that a consumer that reads from the beginning still sees the " + "deletion.",
     { min: 0 }
   ),
   topic(
@@ -97,7 +96,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     "long",
     LONG_MAX,
     ["log.cleaner.max.compaction.lag.ms"],
-    "A record becomes due for compaction at the latest after this time.",
+    "The maximum time before a record becomes eligible for compaction.",
     { min: 1 }
   ),
   topic(
@@ -105,7 +104,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     "double",
     0.5,
     ["log.cleaner.min.cleanable.ratio"],
-    "Share of a compacted log that must be uncompacted before it is compacted again.",
+    "The fraction of the log that must be uncompacted before the log is compacted again.",
     { min: 0, max: 1 }
   ),
   topic(
@@ -124,7 +123,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     "int",
     1024 * MIB,
     ["log.segment.bytes"],
-    "Size at which a segment file is closed and the next one begins.",
+    "The size at which a segment is closed and a new one is started.",
     { min: MIB }
   ),
   topic(
@@ -132,7 +131,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     "long",
     7 * 24 * HOUR_MS,
     ["log.roll.ms", ["log.roll.hours", HOUR_MS]],
-    "Age at which a segment file is closed although it is not full, so that retention and compaction can work on it.",
+    "The age at which a segment is closed even if it is not full, so that retention and compaction can process it.",
     { min: 1 }
   ),
   topic(
@@ -140,7 +139,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     "long",
     0,
     ["log.roll.jitter.ms", ["log.roll.jitter.hours", HOUR_MS]],
-    "Most that is taken off segment.ms by chance, so that segments are not all closed at once.",
+    "The maximum random jitter subtracted from segment.ms, so that segments do not all roll at once.",
     { min: 0 }
   ),
   topic(
@@ -148,7 +147,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     "int",
     10 * MIB,
     ["log.index.size.max.bytes"],
-    "Largest size of the index file of a segment.",
+    "The maximum size of a segment's index file.",
     { min: 4 }
   ),
   topic(
@@ -156,7 +155,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     "int",
     4096,
     ["log.index.interval.bytes"],
-    "How many bytes of log lie between two entries of the offset index.",
+    "The number of log bytes between two entries in the offset index.",
     { min: 0 }
   ),
   topic(
@@ -164,14 +163,14 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     "boolean",
     false,
     ["log.preallocate"],
-    "Kept for Kafka's tools; here the write-ahead log is always preallocated and segment files never are."
+    "Accepted for compatibility with Kafka's tools. The write-ahead log is always preallocated, and segment " + "files never are."
   ),
   topic(
     "flush.messages",
     "long",
     LONG_MAX,
     ["log.flush.interval.messages"],
-    "Kept for Kafka's tools; here every acknowledged record has been flushed already.",
+    "Accepted for compatibility with Kafka's tools. Every record is synced to disk before it is acknowledged.",
     { min: 1 }
   ),
   topic(
@@ -179,7 +178,7 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     "long",
     LONG_MAX,
     ["log.flush.interval.ms", "log.flush.scheduler.interval.ms"],
-    "Kept for Kafka's tools; here every acknowledged record has been flushed already.",
+    "Accepted for compatibility with Kafka's tools. Every record is synced to disk before it is acknowledged.",
     { min: 0 }
   )
 ]
@@ -190,7 +189,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "int",
     1_048_588,
     ["message.max.bytes"],
-    "Largest record batch (after compression) that a producer may send, at most 16 MiB - 64 KiB.",
+    "The maximum size of a record batch, after compression. The value can be at most 16 MiB - 64 KiB.",
     { min: 0, check: messageBytesProblem }
   ),
   topic(
@@ -198,7 +197,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "string",
     "CreateTime",
     ["log.message.timestamp.type"],
-    "Whether a record carries the producer's time (CreateTime) or the time of its append (LogAppendTime).",
+    "Whether a record's timestamp is set by the producer (CreateTime) or by the broker when it appends the " + "record (LogAppendTime).",
     { values: ["CreateTime", "LogAppendTime"] }
   ),
   topic(
@@ -206,7 +205,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "long",
     LONG_MAX,
     ["log.message.timestamp.before.max.ms"],
-    "How far a record's timestamp may lie before the broker's clock.",
+    "How far a record's timestamp can be behind the broker's clock.",
     { min: 0 }
   ),
   topic(
@@ -214,7 +213,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "long",
     HOUR_MS,
     ["log.message.timestamp.after.max.ms"],
-    "How far a record's timestamp may lie after the broker's clock.",
+    "How far a record's timestamp can be ahead of the broker's clock.",
     { min: 0 }
   ),
   topic(
@@ -222,7 +221,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "string",
     "producer",
     ["compression.type"],
-    "Codec of the stored batches; producer keeps what the producer chose.",
+    "The compression codec for stored batches. The value producer keeps the codec that the producer used.",
     { values: ["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"] }
   ),
   topic(
@@ -230,7 +229,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "int",
     -1,
     ["compression.gzip.level"],
-    "Level used where the broker compresses by gzip.",
+    "The compression level if the broker compresses with gzip.",
     {
       check: (text) => (/^(-1|[1-9])$/.test(text) ? undefined : "Value must be between 1 and 9 or equal to -1")
     }
@@ -240,7 +239,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "int",
     9,
     ["compression.lz4.level"],
-    `${KEPT}The broker compresses by lz4 at one level.`,
+    `${KEPT}The broker's lz4 compressor has only one level.`,
     {
       min: 1,
       max: 17
@@ -251,7 +250,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "int",
     3,
     ["compression.zstd.level"],
-    "Level used where the broker compresses by zstd.",
+    "The compression level if the broker compresses with zstd.",
     {
       min: -131_072,
       max: 22
@@ -265,7 +264,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "int",
     1,
     ["min.insync.replicas"],
-    "How many replicas must be in sync before a produce with acks=all is accepted.",
+    "The minimum number of in-sync replicas required to accept a produce request with acks=all.",
     { min: 1 }
   ),
   topic(
@@ -273,14 +272,14 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "boolean",
     false,
     ["unclean.leader.election.enable"],
-    `${ALONE}Whether a replica that may lack acknowledged records can lead when no other is left. Records are lost then.`
+    `${ALONE}Whether a replica that may be missing acknowledged records can become leader if no other replica ` + "is available. This can lose data."
   ),
   topic(
     "leader.replication.throttled.replicas",
     "list",
     "",
     [],
-    `${KEPT}leader.replication.throttled.rate limits all moves.`,
+    `${KEPT}leader.replication.throttled.rate applies to all reassignments.`,
     {
       check: throttledReplicasProblem
     }
@@ -290,26 +289,26 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "list",
     "",
     [],
-    `${KEPT}leader.replication.throttled.rate limits all moves.`,
+    `${KEPT}leader.replication.throttled.rate applies to all reassignments.`,
     {
       check: throttledReplicasProblem
     }
   )
 ]
 
-const TIERING = "Kept for Kafka's tools; chronik-effect has no remote storage. "
+const TIERING = "Accepted for compatibility with Kafka's tools. chronik-effect has no remote storage. "
 const remoteUnavailable = (text: string): string | undefined =>
   text.toLowerCase() === "true" ? "Tiered Storage functionality is disabled in the broker" : undefined
 
 const REMOTE: ReadonlyArray<ConfigDefinition> = [
   topic("remote.storage.enable", "boolean", false, [], `${TIERING}Must be false.`, { check: remoteUnavailable }),
-  topic("remote.log.copy.disable", "boolean", false, [], `${TIERING}Would stop copying to it.`),
+  topic("remote.log.copy.disable", "boolean", false, [], `${TIERING}In Kafka, it stops copying to remote storage.`),
   topic(
     "remote.log.delete.on.disable",
     "boolean",
     false,
     [],
-    `${TIERING}Would delete what is there once it is disabled.`
+    `${TIERING}In Kafka, it deletes remote data when remote storage is disabled.`
   ),
   topic("local.retention.ms", "long", -2, ["log.local.retention.ms"], `${TIERING}-2 means retention.ms.`, { min: -2 }),
   topic("local.retention.bytes", "long", -2, ["log.local.retention.bytes"], `${TIERING}-2 means retention.bytes.`, {
@@ -317,7 +316,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
   })
 ]
 
-/** All topic keys, by name, in the order of their names. */
+/** All topic config definitions, keyed and sorted by name. */
 export const TOPIC_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
   ...RETENTION,
   ...SEGMENTS,
@@ -326,7 +325,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTa
   ...REMOTE
 ])
 
-/** The value of a topic's key in force: override, else the broker's (synonyms, then default). */
+/** Returns the effective value of a topic key: the override, else the broker's synonyms, else the default. */
 export const topicConfigValue = (
   overrides: ReadonlyMap<string, string>,
   broker: BrokerConfig,
@@ -337,7 +336,7 @@ export const topicConfigValue = (
   return overrides.get(name) ?? brokerValueOf(definition, broker)
 }
 
-/** What a topic without an override gets for the key from this broker. */
+/** Returns the value that a topic without an override inherits from this broker. */
 export const brokerValueOf = (definition: ConfigDefinition, broker: BrokerConfig): string => {
   for (const synonym of definition.synonyms) {
     const text = broker.text(synonym.name)
@@ -353,9 +352,9 @@ const scaled = (text: string, factor: number): string => {
 }
 
 /**
- * Why this set of overrides is not legal for a topic: the first sentence, or undefined.
+ * Returns a message for the first problem with these topic overrides, or undefined if they are valid.
  *
- * **Gotchas** also checks what no single key can see: a minimum below its maximum, and unknown names.
+ * **Gotchas** it also checks what a single definition cannot: unknown names, and a minimum that exceeds its maximum.
  */
 export const topicConfigsProblem = (
   overrides: ReadonlyMap<string, string>,

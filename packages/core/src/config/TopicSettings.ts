@@ -1,8 +1,8 @@
 /**
- * A topic's configuration parsed once, for the code that acts on it at each append and each retention round.
+ * Topic settings: a topic's configuration, parsed once for the code that uses it on every append and retention pass.
  *
- * Made anew when the topic's configs or the broker's change; immutable in between. "For ever" (2^63-1) is
- * `Number.MAX_SAFE_INTEGER`, "no limit" of the retention keys stays -1, as in Kafka.
+ * The settings are immutable and are rebuilt when the topic's or the broker's configs change. "Forever" (2^63-1)
+ * becomes `Number.MAX_SAFE_INTEGER`. For the retention keys, "no limit" stays -1, as in Kafka.
  */
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { booleanOf, integerOf, listElements } from "./ConfigDefinition.ts"
@@ -12,13 +12,13 @@ export type CompressionType = "uncompressed" | "zstd" | "lz4" | "snappy" | "gzip
 export type TimestampType = "CreateTime" | "LogAppendTime"
 
 export interface TopicSettings {
-  /** Whether `cleanup.policy` names delete: retention applies. */
+  /** Whether `cleanup.policy` includes delete, so retention applies. */
   readonly deletes: boolean
-  /** Whether `cleanup.policy` names compact: keys are required. */
+  /** Whether `cleanup.policy` includes compact, so records must have keys. */
   readonly compacts: boolean
-  /** -1: no limit by age. */
+  /** -1 means no time limit. */
   readonly retentionMs: number
-  /** -1: no limit by size. */
+  /** -1 means no size limit. */
   readonly retentionBytes: number
   readonly segmentBytes: number
   readonly segmentMs: number
@@ -40,14 +40,15 @@ export interface TopicSettings {
   readonly compressionZstdLevel: number
   readonly minInsyncReplicas: number
   readonly uncleanLeaderElection: boolean
-  /** `producer.id.expiration.ms` of the broker: the same for all topics. */
+  /** The broker's `producer.id.expiration.ms`, which is the same for all topics. */
   readonly producerExpirationMs: number
 }
 
 /**
- * The settings of a topic with these overrides on this broker.
+ * Returns the settings for a topic on this broker.
  *
- * **Gotchas** overrides and the broker's values have been validated when they came in: a value that does not parse is a defect.
+ * **Gotchas** the overrides and the broker's values were validated when they were set, so a value that does not parse
+ * is a bug.
  */
 export const topicSettings = (topic: ConfiguredTopic, broker: BrokerConfig): TopicSettings => {
   const configs = configsInForce(topic)
@@ -59,12 +60,18 @@ export interface ConfiguredTopic {
   readonly internal?: boolean
 }
 
-/** The coordinators' own topics do not inherit a policy that would delete what groups have committed. */
+/**
+ * Returns a topic's overrides. Internal topics default to compaction, so that they cannot inherit a policy that deletes
+ * committed offsets.
+ */
 export const configsInForce = ({ configs, internal }: ConfiguredTopic): ReadonlyMap<string, string> =>
   internal === true && !configs.has("cleanup.policy") ? new Map([...configs, ["cleanup.policy", "compact"]]) : configs
 
 const NONE: ReadonlyMap<string, string> = new Map()
-/** A change of the broker's configs reaches every topic, and most have nothing of their own: parsed once for all of them. */
+/**
+ * Caches the settings of topics without overrides. A broker config change affects every topic, and most can share one
+ * parsed result.
+ */
 const inherited = new WeakMap<BrokerConfig, TopicSettings>()
 
 const inheritedSettings = (broker: BrokerConfig): TopicSettings => {

@@ -1,21 +1,26 @@
 /**
- * The kit of the coordinators (groups, transactions): how a machine that lives in a replicated log is asked and answers.
+ * The interface between the coordinator runtime and the group and transaction state machines, whose state is stored in
+ * a replicated log.
  *
- * A request never changes durable state. `decide` returns the records that would change it, plus what can be answered
- * once they are committed; the runtime appends the records of many decisions as one batch and hands each committed record
- * to `replay`, the only place where durable state moves. What the log does not hold (who waits, whose session runs
- * until when) may change in `decide`, because losing it costs a retry, never data. A request is answered at once, or it is
- * *parked*: no answer carries its ticket yet, and a later decision, expiry or replay brings it.
+ * A request never changes durable state directly. `decide` returns the records that would change it, and the responses
+ * to send once they are committed. The runtime appends the records of many decisions as one batch and passes each
+ * committed record to `replay`, the only place where durable state changes. State that is not in the log, such as
+ * waiting requests and session deadlines, may change in `decide`, because losing it costs a retry but no data. A
+ * request either gets its response in its own decision, or it waits until a later decision, timeout or replay responds
+ * to its ticket.
  *
- * Time is data: the machine keeps its deadlines, `nextDeadline` says when it wants to be woken, `tick` takes what expired.
- * Nothing here knows fibers, clocks or partitions.
+ * Time is passed in as data. The state machine tracks its own deadlines: `nextDeadline` returns the earliest one, and
+ * `tick` handles those that have expired. Nothing here depends on fibers, clocks or partitions.
  */
 import type { ErrorCode } from "../model/ErrorCode.ts"
 
-/** Names one request for its answer. Chosen by the runtime, unique within one machine's life. */
+/**
+ * The id that matches a response to its request. The runtime assigns it, and it is unique for the lifetime of one state
+ * machine.
+ */
 export type Ticket = number
 
-/** The ticket of nobody: no request waits. */
+/** The ticket value for "no request is waiting". */
 export const NO_TICKET: Ticket = -1
 
 export interface Answer<Response> {
@@ -23,26 +28,29 @@ export interface Answer<Response> {
   readonly response: Response
 }
 
-/** Of a batch that belongs to a producer's transaction. */
+/** The producer of a transactional batch. */
 export interface BatchOrigin {
   readonly producerId: number
   readonly producerEpoch: number
-  /** Of the transactions protocol that the producer speaks; it is not in the log. */
+  /** The version of the transaction protocol that the producer uses. It is not stored in the log. */
   readonly transactionVersion: number
-  /** It ends the transaction. */
+  /** Whether this is the control batch that ends the transaction. */
   readonly control: boolean
 }
 
 export interface Decision<Record, Response> {
-  /** To be appended in this order, as one atomic write; empty: nothing to persist. */
+  /** The records to append, in order and as one atomic write. Empty if there is nothing to persist. */
   readonly records: ReadonlyArray<Record>
-  /** Each record means something by itself: too many for one batch may be written as several, in order. */
+  /**
+   * Whether each record is valid on its own, so that records that do not fit in one batch can be written as several, in
+   * order.
+   */
   readonly divisible: boolean
-  /** To be sent in this order after the records are committed. */
+  /** The responses to send, in order, after the records are committed. */
   readonly answers: ReadonlyArray<Answer<Response>>
 }
 
-/** Collects one decision; machines pass it down instead of returning lists at every level. */
+/** Builds one decision. State machines pass it down the call stack instead of returning lists at every level. */
 export class Turn<Record, Response> implements Decision<Record, Response> {
   readonly records: Array<Record> = []
   readonly answers: Array<Answer<Response>> = []
@@ -57,23 +65,26 @@ export class Turn<Record, Response> implements Decision<Record, Response> {
     this.records.push(record)
   }
 
-  /** Answers `ticket`; the ticket of nobody is ignored, so that callers need not ask whether somebody waits. */
+  /** Adds a response for `ticket`. `NO_TICKET` is ignored, so callers need not check whether a request is waiting. */
   answer(ticket: Ticket, response: Response): void {
     if (ticket !== NO_TICKET) this.answers.push({ ticket, response })
   }
 }
 
 export interface CoordinatorMachine<Command, Record, Response> {
-  /** Takes one committed record of the log while the coordinator loads. */
+  /** Applies one committed record while the coordinator loads the log. */
   readonly load: (record: Record) => void
-  /** The log's end was reached: sessions of the members it holds begin now. */
+  /** Called when loading reaches the end of the log. The sessions of the loaded members start now. */
   readonly loaded: (now: number) => Decision<Record, Response>
   readonly decide: (ticket: Ticket, command: Command, now: number) => Decision<Record, Response>
-  /** Takes one committed record of an own decision. Its answers (those that waited for it) are sent at once. */
+  /**
+   * Applies one committed record from this state machine's own decisions. Responses that waited for the record are sent
+   * immediately.
+   */
   readonly replay: (record: Record, now: number) => Decision<Record, Response>
   /**
-   * The records of `decision` were not committed: undo what assumed them, answer its request with `error`. No command: it was
-   * decided by `tick` or `loaded`.
+   * Called if the records of `decision` were not committed. Undoes everything that depended on them and fails the
+   * request with `error`. `command` is undefined if the decision came from `tick` or `loaded`.
    */
   readonly reject: (
     ticket: Ticket,
@@ -83,11 +94,11 @@ export interface CoordinatorMachine<Command, Record, Response> {
     now: number
   ) => Decision<Record, Response>
   /**
-   * False: the decision was built on one that has been rejected since, so that it must not be written: it is rejected too. A
-   * machine without this builds on nothing that is not committed.
+   * Returns false if the decision depends on another one that has since been rejected. It is then rejected too instead
+   * of being written. A state machine without this method never depends on uncommitted state.
    */
   readonly holds?: (decision: Decision<Record, Response>) => boolean
   readonly nextDeadline: () => number | undefined
-  /** Takes what expired up to `now`. */
+  /** Handles the deadlines that have expired by `now`. */
   readonly tick: (now: number) => Decision<Record, Response>
 }

@@ -1,9 +1,9 @@
 /**
- * Which topics a group of consumers is subscribed to, read from its members' metadata.
+ * Reads the topics that a classic group of consumers is subscribed to from its members' metadata.
  *
- * The metadata belongs to the clients (`ConsumerProtocolSubscription`: int16 version, array of topic names, …) and is
- * opaque everywhere else. Only the part that all versions share is read here; bytes that do not look like it mean that
- * nothing is known, never an error.
+ * The clients define this metadata (`ConsumerProtocolSubscription`: int16 version, array of topic names, …), and other
+ * code treats it as opaque. Only the prefix that all versions share is read here. If the bytes do not parse, the
+ * subscription is unknown; that is never an error.
  */
 import type { ClassicGroup } from "./classic/ClassicGroup.ts"
 import { metadataFor } from "./classic/Member.ts"
@@ -11,7 +11,7 @@ import { metadataFor } from "./classic/Member.ts"
 export const CONSUMER_PROTOCOL_TYPE = "consumer"
 const utf8 = new TextDecoder("utf-8", { fatal: true })
 
-/** undefined: not a consumer group, or a member's metadata could not be read. */
+/** Returns undefined if the group is not a group of consumers, or if a member's metadata cannot be parsed. */
 export const subscribedTopics = (group: ClassicGroup): ReadonlySet<string> | undefined => {
   if (group.protocolType !== CONSUMER_PROTOCOL_TYPE || group.protocolName === null) return undefined
   const topics = new Set<string>()
@@ -46,7 +46,7 @@ const decodeText = (bytes: Uint8Array): string | undefined => {
   try {
     return utf8.decode(bytes)
   } catch (error) {
-    // By name: inside Jest the decoder's TypeError is not this module's.
+    // Compare by name: under Jest, the decoder throws a TypeError from a different realm.
     if ((error as Error).name === "TypeError") return undefined
     throw error
   }

@@ -1,6 +1,6 @@
-/** What of the broker's configuration the group machine obeys, and the bounds that keep its memory finite. */
+/** The broker configs that the group state machine uses, and the limits that bound its memory. */
 export interface GroupConfig {
-  /** `group.initial.rebalance.delay.ms`: how long an empty group waits for more members. 0: not at all. */
+  /** `group.initial.rebalance.delay.ms`: how long an empty group waits for more members. 0 disables the delay. */
   readonly initialRebalanceDelayMs: number
   /** `group.min.session.timeout.ms` */
   readonly sessionTimeoutMsMin: number
@@ -23,17 +23,23 @@ export const defaultGroupConfig: GroupConfig = {
   offsetsRetentionMs: 10_080 * 60_000
 }
 
-/** How long a member may wait in its first join: it cannot heartbeat, and a client that gave up cannot be told apart. */
+/**
+ * How long a new member can wait in its first join. It cannot send heartbeats yet, so only this timeout removes a
+ * client that has given up.
+ */
 export const NEW_MEMBER_JOIN_TIMEOUT_MS = 5 * 60_000
 
-/** Ids that were given out and not yet used, a group. A client that never comes back holds one for its session timeout. */
+/**
+ * The maximum number of assigned but unused member ids per group. A client that never rejoins holds its id for its
+ * session timeout.
+ */
 export const PENDING_MEMBERS_MAX = 10_000
 
-/** Members of one group whatever `group.max.size` says; more than anybody could assign partitions to. */
+/** The hard limit on members per group, regardless of `group.max.size`. It is far above any practical group size. */
 export const MEMBERS_MAX = 100_000
 
-/** Protocols that one member may offer. Clients send one to four. */
+/** The maximum number of protocols that one member can offer. Real clients send one to four. */
 export const PROTOCOLS_MAX = 128
 
-/** Groups of one coordinator partition, of which a broker leads fifty. */
+/** The maximum number of groups per coordinator partition. By default, a broker leads up to 50 of these partitions. */
 export const GROUPS_MAX = 100_000

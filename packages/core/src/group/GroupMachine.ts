@@ -1,13 +1,14 @@
 /**
- * All groups of one partition of `__consumer_offsets`: membership under either protocol, and committed offsets.
+ * The group state machine. It holds all groups of one `__consumer_offsets` partition: their membership, under either
+ * protocol, and their committed offsets.
  *
- * Durable state (offsets, a generation with its assignment) moves in `replay` only; that of consumer groups is one step
- * ahead of the log while its records are in flight (`consumer/Journal.ts`), and no answer shows it. Who is joining, waiting or alive is
- * not in the log: after a restart the members of the last committed generation are taken as alive for one session.
- * A group that the log does not know and that nobody uses any more is dropped at once, or at the next search for what has
- * expired if it has lost its offsets.
+ * Durable state (offsets, and a generation with its assignment) changes only in `replay`. The exception is consumer
+ * groups, whose state runs ahead of the log while their records are in flight (`consumer/Journal.ts`); no response
+ * exposes that state. The log does not record which members are joining, waiting or alive, so after a restart the
+ * members of the last committed generation count as alive for one session timeout. An unused group that is not in the
+ * log is dropped immediately, or at the next expiration check if its last offset was deleted.
  *
- * Reads (describe, list, fetch offsets) are in `GroupViews.ts`.
+ * Read operations (describe, list, fetch offsets) are in `GroupViews.ts`.
  */
 import { assert } from "../base/Assert.ts"
 import { DeadlineHeap } from "../base/DeadlineHeap.ts"
@@ -62,7 +63,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   readonly #consumers: ConsumerGroups
   readonly #groups: Map<string, GroupEntry>
   readonly #transactions = new OffsetTransactions()
-  /** What the machine's views look things up in. */
+  /** The environment, exposed for the read operations in `GroupViews.ts`. */
   readonly environment: ConsumerEnvironment
 
   constructor(config: GroupConfig, environment: ConsumerEnvironment = defaultConsumerEnvironment) {
@@ -73,18 +74,18 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     this.environment = environment
   }
 
-  /** In the order in which they came to be. */
+  /** All groups, in creation order. */
   get groups(): ReadonlyMap<string, GroupEntry> {
     return this.#groups
   }
 
-  /** undefined: no such group, or one of the other protocol. */
+  /** Returns undefined if the group does not exist or uses the consumer protocol. */
   classicGroup(groupId: string): ClassicGroup | undefined {
     const group = this.#groups.get(groupId)?.group
     return group?.type === "classic" ? group : undefined
   }
 
-  /** undefined: no such group, or one of the other protocol. */
+  /** Returns undefined if the group does not exist or uses the classic protocol. */
   consumerGroup(groupId: string): ConsumerGroup | undefined {
     const group = this.#groups.get(groupId)?.group
     return group?.type === "consumer" ? group : undefined
@@ -172,12 +173,13 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     }
     const group = this.#groups.get(record.groupId)?.group
     if (record._tag !== "GroupMetadata" || group?.type === "consumer") {
-      // Written while the group was of the other protocol; what made it one of this one is behind it in the log.
-      assert(record._tag === "GroupMetadata", "a record of a consumer group is in effect before it is replayed")
+      // This record was written while the group was still classic. The records that converted the group come later in
+      // the log.
+      assert(record._tag === "GroupMetadata", "a consumer group record must take effect before it is replayed")
       return turn
     }
     if (record.value === null) {
-      // Members may have come while the tombstone was on its way; their generation will be written again.
+      // Members may have joined while the tombstone was in flight. Their generation will be written again.
       if (group !== undefined) group.persisted = false
       this.#dropIfUnused(record.groupId)
     } else if (group !== undefined) {
@@ -199,7 +201,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     now: number
   ): GroupDecision {
     const turn: GroupTurn = new Turn(now)
-    // Only commits have a word for "too large for the log".
+    // Only OffsetCommit has an error code for "too large for the log".
     const told =
       error === ErrorCode.INVALID_COMMIT_OFFSET_SIZE && command?._tag !== "Commit"
         ? ErrorCode.UNKNOWN_SERVER_ERROR
@@ -229,7 +231,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     turn.divisible = true
     for (let event = this.#timers.popExpired(now); event !== undefined; event = this.#timers.popExpired(now)) {
       const group = this.#groups.get(event.groupId)?.group
-      assert(group?.type === "classic", `a timer of the group ${event.groupId} outlived it`)
+      assert(group?.type === "classic", `a timer outlived its group ${event.groupId}`)
       if (event._tag === "Session") sessionExpired(this.#context, turn, group, event.memberId)
       else if (event._tag === "JoinPhase") joinPhaseExpired(this.#context, turn, group)
       else syncPhaseExpired(this.#context, turn, group)
@@ -288,7 +290,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       turn.answer(ticket, refusal(command, ErrorCode.COORDINATOR_NOT_AVAILABLE))
       return
     }
-    // While a group completes a rebalance a commit is refused, so any member that gets here is alive.
+    // Commits are rejected while a group is completing a rebalance, so any member that gets here is alive.
     if (group?.type === "classic") heardOf(this.#context, turn, group, command.memberId)
     const check = typeof allowed === "number" ? undefined : allowed
     const { records, errorCodes } = planCommit(this.#config, command, turn.now, check)
@@ -353,9 +355,9 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       this.#transactions.wrote(producer.producerId, groupId)
       return
     }
-    // A group that has lost its last offset stays until the next search for what has expired, as in Kafka.
+    // As in Kafka, a group whose last offset is deleted stays until the next expiration check.
     if (entry !== undefined) entry.offsets.set(topic, partition, value)
-    // A commit for a group that is not there makes a simple group.
+    // A commit for an unknown group creates a simple group, which has offsets but no members.
     else if (value !== null) this.#make(groupId).offsets.set(topic, partition, value)
   }
 
@@ -373,19 +375,19 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     const { group, offsets } = entry
     if (group.type === "consumer") {
       if (group.isPersisted) return
-      // What committed offsets without being a group is a simple group, and those are classic.
+      // If only committed offsets remain, the entry becomes a simple group, and simple groups are classic.
       if (offsets.isEmpty) this.#groups.delete(groupId)
       else entry.group = new ClassicGroup(groupId)
       return
     }
     if (group.state !== "Empty" || group.persisted || group.pendingJoins.size > 0 || !offsets.isEmpty) return
     for (const memberId of [...group.sessions.keys()]) endSession(this.#context, group, memberId)
-    assert(group.joinTimer === undefined && group.syncTimer === undefined, "an empty group has no phase to wait for")
+    assert(group.joinTimer === undefined && group.syncTimer === undefined, "an empty group must have no join or sync timer")
     this.#groups.delete(groupId)
   }
 }
 
-/** Of a group that is not there nobody is a member; LeaveGroup says so for each. */
+/** Returns the result for a group that does not exist: UNKNOWN_MEMBER_ID, which LeaveGroup reports per member. */
 const noSuchGroup = (command: MemberCommand): GroupResult => {
   const errorCode = ErrorCode.UNKNOWN_MEMBER_ID
   if (command._tag !== "Leave") return refusal(command, errorCode)

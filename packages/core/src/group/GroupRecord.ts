@@ -1,8 +1,8 @@
 /**
- * The records of `__consumer_offsets` that this coordinator writes and reads, as plain data.
+ * The `__consumer_offsets` records that this coordinator reads and writes, as plain data.
  *
- * A `null` value is a tombstone. Records of consumer groups are in `consumer/ConsumerRecord.ts`. What the topic may hold
- * besides (share and streams groups, written by another broker) has no place here: the codec skips it.
+ * A `null` value is a tombstone. Consumer group records are in `consumer/ConsumerRecord.ts`. The topic may also contain
+ * records for share and streams groups, written by another broker; the codec skips them.
  */
 import type { ConsumerRecord } from "./consumer/ConsumerRecord.ts"
 
@@ -22,7 +22,7 @@ export interface GroupMetadata {
   readonly generation: number
   readonly protocol: string | null
   readonly leader: string | null
-  /** -1 in records of old brokers. */
+  /** -1 in records written by old brokers. */
   readonly currentStateTimestamp: number
   readonly members: ReadonlyArray<GroupMemberRecord>
 }
@@ -32,7 +32,7 @@ export interface CommittedOffset {
   readonly leaderEpoch: number
   readonly metadata: string
   readonly commitTimestamp: number
-  /** -1: none of its own, the broker's retention counts. */
+  /** -1 if the offset has no expiration time of its own, so the broker's retention applies. */
   readonly expireTimestamp: number
   readonly topicId: string
 }
@@ -49,18 +49,18 @@ export interface OffsetRecord {
   readonly topic: string
   readonly partition: number
   readonly value: CommittedOffset | null
-  /** Counts when this producer's transaction is committed. */
+  /** If set, the offset takes effect when this producer's transaction commits. */
   readonly producer?: ProducerIdentity
 }
 
 export interface ProducerIdentity {
   readonly producerId: number
   readonly producerEpoch: number
-  /** Of the transactions protocol that it speaks. */
+  /** The version of the transaction protocol that the producer uses. */
   readonly transactionVersion: number
 }
 
-/** The marker that ends a producer's transaction, of whatever group its offsets are. */
+/** The marker that ends a producer's transaction, for all groups that have offsets in it. */
 export interface TransactionEndRecord {
   readonly _tag: "TransactionEnd"
   readonly groupId: ""

@@ -1,9 +1,10 @@
 /**
- * The groups of one coordinator partition by id, each under the protocol that its records say, with its committed offsets.
+ * The table of groups in one coordinator partition, by id. Each entry holds a classic or consumer group and its
+ * committed offsets.
  *
- * `apply` is how records of membership become state: while loading, and when a decision of the consumer protocol takes
- * effect. A record of the other protocol makes the group one of that protocol. What it answers takes the record back,
- * down to the object that was there before.
+ * `apply` turns membership records into state, both during loading and when a decision of the consumer protocol takes
+ * effect. A record for the other protocol converts the group to that protocol. `apply` returns an undo function, which
+ * restores the very object that was there before.
  */
 import { NO_TICKET, type Ticket } from "../coordinator/Decision.ts"
 import { ClassicGroup } from "./classic/ClassicGroup.ts"
@@ -17,13 +18,13 @@ import { OffsetTable } from "./offsets/OffsetTable.ts"
 
 export type Group = ClassicGroup | ConsumerGroup
 
-/** A group as the machine keeps it. Readers must not change it. */
+/** A group and its offsets, as stored by the state machine. Readers must not modify it. */
 export interface GroupEntry {
   group: Group
   readonly offsets: OffsetTable
 }
 
-/** A JoinGroup or SyncGroup that waited in a group that is no more. */
+/** A JoinGroup or SyncGroup request that was waiting in a group that has been replaced. */
 export interface Orphan {
   readonly ticket: Ticket
   readonly request: "Join" | "Sync"
@@ -33,7 +34,7 @@ export interface Orphan {
 const NOTHING = (): void => {}
 
 export class GroupTable {
-  /** In the order in which they came to be. */
+  /** The entries, in creation order. */
   readonly entries = new Map<string, GroupEntry>()
   readonly #classic: ClassicContext
   readonly #timers: MemberTimers
@@ -61,7 +62,7 @@ export class GroupTable {
       const group = record.value === null ? new ClassicGroup(record.groupId) : fromRecord(record.groupId, record.value)
       return this.swap(entry ?? this.make(record.groupId), group)
     }
-    // A tombstone of a group that is of the other protocol by now says what everybody knows.
+    // A consumer record tombstone changes nothing if the group has already become classic.
     if (record.value === null && entry?.group.type !== "consumer") return NOTHING
     const own = entry ?? this.make(record.groupId)
     const unswap = own.group.type === "consumer" ? NOTHING : this.swap(own, new ConsumerGroup(record.groupId))
@@ -73,7 +74,7 @@ export class GroupTable {
     }
   }
 
-  /** Puts another group in the place of the entry's; its timers end. */
+  /** Replaces the entry's group and stops the old group's timers. Returns an undo function. */
   swap(entry: GroupEntry, next: Group): () => void {
     const before = entry.group
     this.#retire(before)
@@ -84,7 +85,7 @@ export class GroupTable {
     }
   }
 
-  /** What waited in groups that were given up; each is handed out once. */
+  /** Returns and clears the requests that were waiting in replaced groups. */
   takeOrphans(): ReadonlyArray<Orphan> {
     const orphans = this.#orphans
     this.#orphans = []

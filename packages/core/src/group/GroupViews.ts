@@ -1,5 +1,5 @@
 /**
- * What can be read of groups: their descriptions, their list, their committed offsets. Nothing here changes anything.
+ * Read-only views of groups: descriptions, listings and committed offsets.
  */
 import { ZERO_UUID } from "../base/Uuid.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
@@ -30,8 +30,8 @@ export interface GroupDescription {
 }
 
 /**
- * undefined: no such group. What members offer is shown of a stable group only, since elsewhere no protocol is chosen; their
- * shares are shown until there are new ones.
+ * Describes a classic group, or returns undefined if there is none. Member metadata is included only if the group is
+ * stable, because no protocol is selected in other states. Assignments are included until they are replaced.
  */
 export const describeGroup = (machine: GroupMachine, groupId: string): GroupDescription | undefined => {
   const group = machine.groups.get(groupId)?.group
@@ -53,7 +53,7 @@ export const describeGroup = (machine: GroupMachine, groupId: string): GroupDesc
   }
 }
 
-/** Why there is no such description, in Kafka's words. */
+/** Returns the error message, in Kafka's wording, for a group that `describeGroup` did not find. */
 export const noClassicGroup = (machine: GroupMachine, groupId: string): string =>
   machine.groups.has(groupId) ? `Group ${groupId} is not a classic group.` : `Group ${groupId} not found.`
 
@@ -72,7 +72,7 @@ export interface GroupListing {
   readonly groupType: string
 }
 
-/** Filters are compared without regard to case; an empty one lets everything through. */
+/** Lists groups. The filters are case-insensitive, and an empty filter matches everything. */
 export const listGroups = (
   machine: GroupMachine,
   states: ReadonlyArray<string>,
@@ -83,7 +83,7 @@ export const listGroups = (
   const listed: Array<GroupListing> = []
   for (const { group } of machine.groups.values()) {
     if (wantedTypes.size > 0 && !wantedTypes.has(group.type)) continue
-    // A consumer group's state is a look at each of its members.
+    // Read the state only once: for a consumer group, the getter scans all members.
     const groupState = group.state
     if (wantedStates.size > 0 && !wantedStates.has(groupState.toLowerCase())) continue
     const protocolType = group.type === "consumer" ? CONSUMER_PROTOCOL_TYPE : (group.protocolType ?? "")
@@ -94,7 +94,10 @@ export const listGroups = (
 
 export interface TopicLag {
   readonly topic: string
-  /** Records between what the group has committed and the end, all partitions that are known here together. */
+  /**
+   * The number of records between the committed offset and the end offset, summed over all partitions known to this
+   * node.
+   */
   readonly lag: number
 }
 
@@ -103,7 +106,10 @@ export interface GroupSummary extends GroupListing {
   readonly topics: ReadonlyArray<TopicLag>
 }
 
-/** Each group in a line. `endOf`: the end offset of a partition, undefined where this node does not know it. */
+/**
+ * Returns a short summary of each group. `endOf` returns a partition's end offset, or undefined if this node does not
+ * know it.
+ */
 export const summarizeGroups = (
   machine: GroupMachine,
   endOf: (topic: string, partition: number) => number | undefined
@@ -139,8 +145,8 @@ export interface FetchedTopic {
 }
 
 /**
- * Whether the one who asks may see the group's offsets: a member of a consumer group must name its epoch (OffsetFetch v9+).
- * `memberId` null and `memberEpoch` -1: a tool, or a version that lacks them.
+ * Checks whether the client can fetch the group's offsets. A member of a consumer group must send its epoch
+ * (OffsetFetch v9+). Admin tools and older versions send a null `memberId` and a `memberEpoch` of -1.
  */
 export const validateOffsetFetch = (
   machine: GroupMachine,
@@ -152,7 +158,10 @@ export const validateOffsetFetch = (
   return group?.type === "consumer" ? validateConsumerFetch(group, memberId, memberEpoch) : ErrorCode.NONE
 }
 
-/** `topics` null: everything that the group has committed. What was never committed is offset -1 without an error. */
+/**
+ * Returns the committed offsets for `topics`, or for all topics if it is null. A partition without a commit has offset
+ * -1 and no error.
+ */
 export const fetchOffsets = (
   machine: GroupMachine,
   groupId: string,
@@ -190,7 +199,7 @@ const fetchOffset = (
     return { ...none, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT }
   }
   const committed = entry.offsets.get(topic, partitionIndex)
-  // An offset of a topic that was deleted and made anew under the same name means nothing in the new one.
+  // If the topic was deleted and recreated with the same name, the old offset does not apply to it.
   const foreign = topicId !== ZERO_UUID && committed?.topicId !== ZERO_UUID && committed?.topicId !== topicId
   if (committed === undefined || foreign) return { ...none, errorCode: ErrorCode.NONE }
   return {

@@ -1,4 +1,4 @@
-/** The unique part of a member id, in the form that Kafka gives it: a version 4 UUID in hexadecimal groups. */
+/** Formats the unique part of a member id as Kafka does: a version 4 UUID in hyphenated hexadecimal. */
 import { assert } from "../base/Assert.ts"
 
 export const memberUuid = (random16: Uint8Array): string => {

@@ -1,14 +1,15 @@
 /**
- * Group records to and from the bytes of `__consumer_offsets`, exactly as Kafka writes them: Burrow, exporters and Kafka's
- * own tools read this topic.
+ * Encodes and decodes the group records in `__consumer_offsets`. The bytes match Kafka's exactly, because Burrow,
+ * exporters and Kafka's own tools read this topic.
  *
  * ```text
  * offset  key int16 type 1 (0 in very old logs), group, topic, partition     value int16 version 4: offset, epoch, …
- * group   key int16 type 2, group                                           value int16 version 3: generation, members …
+ * group   key int16 type 2, group                                           value int16 version 3: generation, members
+ * …
  * others  key int16 type 3-16: `consumer/ConsumerRecordCodec.ts`
  * ```
- * Values are written in the version that Kafka 4.3 writes: an offset in version 1 if it carries an expiry of its own (no
- * later version has the field), in version 3 if its topic's id is unknown. Every older version can be read.
+ * Values are written in the same versions as in Kafka 4.3. An offset uses version 1 if it has its own expiration time
+ * (later versions lack the field), and version 3 if its topic id is unknown. All older versions can be read.
  */
 import { ZERO_UUID } from "../base/Uuid.ts"
 import type { BatchOrigin } from "../coordinator/Decision.ts"
@@ -36,7 +37,7 @@ const GROUP_VERSION = 3
 
 export interface EncodedRecord {
   readonly key: Uint8Array
-  /** null: a tombstone. */
+  /** null for a tombstone. */
   readonly value: Uint8Array | null
 }
 
@@ -72,7 +73,7 @@ const encodeGroup = (value: GroupMetadata): Uint8Array =>
     }))
   })
 
-/** Records of a transaction make a batch of their own, which names its producer. */
+/** Returns the producer of a transactional record. Such records go in a separate batch that carries the producer id. */
 export const originOf = (record: GroupRecord): BatchOrigin | undefined => {
   if (record._tag !== "Offset" && record._tag !== "TransactionEnd") return undefined
   return record.producer === undefined ? undefined : { ...record.producer, control: record._tag === "TransactionEnd" }
@@ -80,7 +81,7 @@ export const originOf = (record: GroupRecord): BatchOrigin | undefined => {
 
 const NO_VERSION = 0
 
-/** The same of a batch that belongs to a transaction. */
+/** Decodes a record from a transactional batch. */
 const decodeInTransaction = (
   key: Uint8Array,
   value: Uint8Array | null,
@@ -96,8 +97,8 @@ const decodeInTransaction = (
 }
 
 /**
- * undefined: a record of another kind (a share or streams group), which is none of this coordinator's business.
- * Throws `ProtocolError` when the bytes are not what their type says. Byte fields are copies.
+ * Decodes a record, copying its byte fields. Returns undefined for record types that this coordinator ignores (share
+ * and streams groups). Throws `ProtocolError` if the bytes do not match their type.
  */
 export const decodeGroupRecord = (
   key: Uint8Array,

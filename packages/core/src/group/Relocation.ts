@@ -1,26 +1,28 @@
 /**
- * Moves groups to other partitions of `__consumer_offsets` when the rule changes that says where a group lives.
+ * Relocates groups between `__consumer_offsets` partitions when the mapping from group id to partition changes.
  *
- * It is shown the whole topic, partition by partition, and then names the records to append: `copies` are all that lives of
- * the moved groups, for their new partitions; `endings` are tombstones for the old ones. The caller makes the copies
- * durable, notes that the new rule counts, and only then appends the endings. So at every moment one rule finds everything.
+ * The caller feeds in the whole topic, partition by partition, and then gets the records to append. `copies` returns
+ * the live records of the relocated groups, for their new partitions. `endings` returns tombstones for the old
+ * partitions. The caller makes the copies durable, records that the new mapping applies, and only then appends the
+ * tombstones. So at any moment, the current mapping finds every record.
  *
- * An interrupted relocation may have left copies, and whoever went on under the old rule may have changed or deleted what
- * they are copies of. So a copy is never believed: what no longer lives in the old place ends with a tombstone, and all that
- * does is written again. Records and keys are carried as they are. A group that lies where neither rule has it is left alone.
+ * An interrupted relocation may have left copies behind, and a broker that continued with the old mapping may since
+ * have changed or deleted the originals. So existing copies are never trusted: a copy without a live original gets a
+ * tombstone, and all live originals are copied again. Keys and values are copied unchanged. A group in a partition that
+ * matches neither mapping is left alone.
  */
 import { decodeGroupRecord } from "./RecordCodec.ts"
 
 export interface RelocatedRecord {
   readonly key: Uint8Array
-  /** null: a tombstone. */
+  /** null for a tombstone. */
   readonly value: Uint8Array | null
   readonly timestamp: number
 }
 
 export type PartitionRule = (groupId: string, partitions: number) => number
 
-/** By the bytes of the key, last written last: the order in which compaction would leave them. */
+/** Live records by key bytes, in the order of their last write, which is the order that compaction would leave. */
 type Living = Map<string, RelocatedRecord>
 
 const latin1 = new TextDecoder("latin1")
@@ -29,9 +31,9 @@ export class Relocation {
   readonly #partitions: number
   readonly #before: PartitionRule
   readonly #after: PartitionRule
-  /** By the partition that the old rule names, then by the one of the new rule. */
+  /** Live records by old partition, then by new partition. */
   readonly #living = new Map<number, Map<number, Living>>()
-  /** Copies found in the partitions that the new rule names. */
+  /** Existing copies, by new partition. */
   readonly #found = new Map<number, Living>()
 
   constructor(partitions: number, before: PartitionRule, after: PartitionRule) {
@@ -40,7 +42,7 @@ export class Relocation {
     this.#after = after
   }
 
-  /** The next record of a partition. Keeps copies. */
+  /** Processes the next record of a partition. Copies the bytes that it keeps. */
   read(partition: number, key: Uint8Array, value: Uint8Array | null, timestamp: number): void {
     const groupId = decodeGroupRecord(key, null)?.groupId
     if (groupId === undefined) return
@@ -54,7 +56,7 @@ export class Relocation {
     if (value !== null) records.set(name, { key: key.slice(), value: value.slice(), timestamp })
   }
 
-  /** What to append to each partition, so that the new rule finds what the old one does. */
+  /** Returns the records to append to each partition so that the new mapping finds the same state as the old one. */
   copies(): ReadonlyMap<number, ReadonlyArray<RelocatedRecord>> {
     const result = new Map<number, Array<RelocatedRecord>>()
     const living = new Set<string>()
@@ -69,7 +71,7 @@ export class Relocation {
     return result
   }
 
-  /** What to append to each partition, so that only the new rule finds the groups. */
+  /** Returns the tombstones to append to each partition so that only the new mapping finds the groups. */
   endings(): ReadonlyMap<number, ReadonlyArray<RelocatedRecord>> {
     const result = new Map<number, ReadonlyArray<RelocatedRecord>>()
     for (const [from, byTarget] of this.#living) {
@@ -80,7 +82,7 @@ export class Relocation {
   }
 }
 
-/** Last written first: a group's members go before the group. */
+/** Creates tombstones in reverse write order, so that a group's members are deleted before the group. */
 const endingsOf = (records: ReadonlyArray<RelocatedRecord>): ReadonlyArray<RelocatedRecord> =>
   records.map(({ key, timestamp }) => ({ key, value: null, timestamp })).reverse()
 

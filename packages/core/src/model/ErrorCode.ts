@@ -1,8 +1,8 @@
 /**
- * Kafka's error codes: the 16-bit values that travel in responses, under Kafka's own names.
+ * Kafka's error codes: the 16-bit values in responses, under Kafka's names.
  *
- * An error code is a value from the handlers upwards, never an exception. Which codes are retriable is knowledge of
- * clients and is deliberately not kept here.
+ * In the handlers and above, an error code is always a value, never an exception. Which codes are retriable is the
+ * clients' concern and is not recorded here.
  */
 export const ErrorCode = {
   UNKNOWN_SERVER_ERROR: -1,
@@ -149,5 +149,5 @@ export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode]
 
 const names: ReadonlyMap<number, string> = new Map(Object.entries(ErrorCode).map(([name, code]) => [code, name]))
 
-/** Kafka's name of a code, for logs and messages; a code of a newer Kafka is shown by its number. */
+/** Returns Kafka's name for a code, for logs and messages. An unknown code from a newer Kafka is shown by number. */
 export const errorName = (code: number): string => names.get(code) ?? `ERROR_${code}`

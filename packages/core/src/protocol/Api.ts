@@ -1,8 +1,8 @@
 /**
- * One Kafka API: its key, its two messages, and the versions that are offered to clients.
+ * A Kafka API: its key, its request and response messages, and the versions advertised to clients.
  *
- * The descriptors say which versions can be decoded; an `Api` says which ones ApiVersions advertises. The two differ in
- * few places, each a fact about clients, and each is written where the API is declared.
+ * The descriptors define which versions can be decoded; an `Api` defines which versions ApiVersions advertises. The two
+ * differ for a few APIs because of client behavior, which is explained where the API is declared.
  */
 import { includes, type Message, OPEN, type VersionRange } from "./Descriptor.ts"
 
@@ -15,7 +15,7 @@ export interface Api<out Req = unknown, out Res = unknown> {
   readonly minVersion: number
   /** Highest version that ApiVersions advertises. */
   readonly maxVersion: number
-  /** First version with compact lengths and tag sections, in both directions; undefined = none. */
+  /** The first version with compact lengths and tag sections, in both directions. Undefined if there is none. */
   readonly flexibleFrom: number | undefined
   /** Whether a request of this version can be decoded and served. */
   readonly serves: (version: number) => boolean
@@ -26,11 +26,14 @@ export interface Api<out Req = unknown, out Res = unknown> {
 }
 
 export interface ApiOptions {
-  /** Advertised minimum, when it is not the lowest version of the descriptor. */
+  /** The advertised minimum, if it differs from the descriptor's lowest version. */
   readonly minVersion?: number
-  /** Advertised maximum, when the newest version of the descriptor is still unstable in Kafka. */
+  /** The advertised maximum, if the descriptor's newest version is still unstable in Kafka. */
   readonly maxVersion?: number
-  /** ApiVersions answers with the plain header in every version: the client cannot know yet what the broker speaks. */
+  /**
+   * Whether the response uses the plain header in every version. ApiVersions does, because the client does not yet know
+   * what the broker supports.
+   */
   readonly plainResponseHeader?: true
 }
 

@@ -1,8 +1,8 @@
 /**
- * Every API that this codec speaks, by key. The coverage is what `ls messages/` shows.
+ * All APIs that the codec supports, by key. There is one for each file in `messages/`.
  *
- * Which of them a broker serves is the dispatcher's knowledge: ApiVersions must advertise only keys that have a
- * handler, because clients change their behaviour on the mere presence of a key.
+ * The dispatcher decides which of them a broker serves. ApiVersions must advertise only keys that have a handler,
+ * because the mere presence of a key changes how clients behave.
  */
 import type { Api } from "./Api.ts"
 import { ProduceApi } from "./messages/00_Produce.ts"
@@ -133,5 +133,5 @@ const all: ReadonlyArray<Api> = [
 
 export const apis: ReadonlyMap<number, Api> = new Map(all.map((api) => [api.key, api]))
 
-/** Name for logs and metrics. */
+/** Returns an API's name for logs and metrics. */
 export const apiName = (key: number): string => apis.get(key)?.name ?? `Api${key}`

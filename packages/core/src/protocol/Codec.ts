@@ -1,20 +1,23 @@
-/** Both directions of one message in one version. */
+/** The encoder and decoder for one version of a message. */
 import { AssertionError } from "../base/Assert.ts"
 import type { Partially } from "./Descriptor.ts"
 import type { Reader } from "./Reader.ts"
 import type { Writer } from "./Writer.ts"
 
 export interface Codec<A> {
-  /** Reads one message; bytes after it are left for the caller to judge. Throws `ProtocolError` only. */
+  /** Reads one message and leaves any trailing bytes to the caller. Throws only `ProtocolError`. */
   readonly decode: (reader: Reader) => A
-  /** Absent fields are written as their defaults. A value that does not fit is a defect and fails an assertion. */
+  /**
+   * Writes one message, using defaults for absent fields. A value that does not fit its type is a bug and fails an
+   * assertion.
+   */
   readonly encode: (writer: Writer, value: Partially<A>) => void
 }
 
 export const rejectAbsent = (path: string): never => {
-  throw new AssertionError(`${path} holds a value, and the version that is being encoded has no such field`)
+  throw new AssertionError(`${path} has a value, but the version being encoded has no such field`)
 }
 
 export const rejectNull = (path: string): never => {
-  throw new AssertionError(`${path} is null, and the version that is being encoded does not allow it`)
+  throw new AssertionError(`${path} is null, but the version being encoded does not allow null`)
 }

@@ -1,9 +1,10 @@
 /**
- * Turns a plan into two functions of straight-line code by `new Function`: no question about versions, nullability or
- * forms of lengths is left for run time, and structs and arrays are inlined as nested blocks and loops.
+ * The codec compiler. It uses `new Function` to turn a plan into two straight-line functions. All decisions about
+ * versions, nullability and length encodings are made at compile time, and structs and arrays are inlined as nested
+ * blocks and loops.
  *
- * Only names and constants of our own descriptors enter the source text (`Plan.ts` asserts that names are plain), never
- * a byte of the peer. Every struct is one object literal with all fields of the message in declared order, so that
+ * The generated source contains only names and constants from this project's descriptors (`Plan.ts` asserts that the
+ * names are plain), never bytes from a peer. Every struct is one object literal with all fields in declared order, so
  * values of all versions share one hidden class.
  */
 import { type Codec, rejectAbsent, rejectNull } from "./Codec.ts"
@@ -11,7 +12,10 @@ import { isDefault, type PlanField, type PlanStruct, type PlanType } from "./Pla
 import type { Reader } from "./Reader.ts"
 import type { Writer } from "./Writer.ts"
 
-/** Source text under construction, with names that are unique in it and the plan fields that it refers to. */
+/**
+ * A builder for generated source. It creates unique variable names and tracks the plan fields that the source refers
+ * to.
+ */
 class Source {
   private readonly lines: Array<string> = []
   private names = 0
@@ -25,7 +29,7 @@ class Source {
     return `${prefix}${this.names++}`
   }
 
-  /** Index of a plan field in the constants that are handed to the generated code. */
+  /** Adds a plan field to the constants passed to the generated code, and returns its index. */
   refer(field: PlanField): number {
     return this.fields.push(field) - 1
   }
@@ -58,7 +62,7 @@ const methodName = (compact: boolean, nullable: boolean, base: string): string =
 
 const sizedBase = { string: "String", bytes: "ByteString", records: "ByteString" } as const
 
-/** Expression that reads a value without statements of its own. */
+/** Returns the expression for a value that can be read without extra statements. */
 const readExpression = (type: PlanType, compact: boolean, nullable: boolean): string => {
   switch (type.kind) {
     case "string":
@@ -70,7 +74,7 @@ const readExpression = (type: PlanType, compact: boolean, nullable: boolean): st
   }
 }
 
-/** Adds statements that set the declared variable `target`. */
+/** Emits statements that read a value into the declared variable `target`. */
 const emitRead = (source: Source, type: PlanType, compact: boolean, nullable: boolean, target: string): void => {
   if (type.kind === "struct") emitReadStruct(source, type.struct, target)
   else if (type.kind === "array") emitReadArray(source, type, compact, nullable, target)
@@ -133,7 +137,7 @@ const emitReadStruct = (source: Source, struct: PlanStruct, target: string): voi
   source.add(`${target} = ${structText(struct, (field) => targets.get(field) ?? defaultText(field))}`)
 }
 
-/** Condition under which `value` is not the field's default. */
+/** Returns the condition that is true if `value` differs from the field's default. */
 const differsText = (source: Source, field: PlanField, value: string): string => {
   const { constant } = field.defaultValue
   const differs =
@@ -173,7 +177,10 @@ const emitWriteArray = (source: Source, type: ArrayType, compact: boolean, nulla
   source.add(nullable ? "} }" : "}")
 }
 
-/** `value` is a declared variable that holds neither undefined nor, unless it is allowed, null. */
+/**
+ * Emits the write for a field. `value` names a variable that is never undefined, and is null only if the field is
+ * nullable.
+ */
 const emitWriteField = (source: Source, field: PlanField, value: string): void => {
   const presence = field.type.kind === "struct" && field.nullable
   if (presence) {
@@ -239,7 +246,7 @@ export const compiledCodec = <A>(plan: PlanStruct): Codec<A> => {
   return { decode, encode: makeEncode(write.fields, isDefault, rejectAbsent, rejectNull) }
 }
 
-/** False where code generation from strings is switched off (`--disallow-code-generation-from-strings`). */
+/** Whether code can be generated from strings. False under `--disallow-code-generation-from-strings`. */
 export const canCompile: boolean = (() => {
   try {
     return new Function("return true")() === true

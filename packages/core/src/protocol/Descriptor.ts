@@ -1,5 +1,5 @@
 /**
- * The language in which wire messages are described: a table of fields, each with the versions it exists in.
+ * The DSL that describes wire messages: a table of fields, each with the versions in which it exists.
  *
  * ```ts
  * const Example = message("Example", { versions: "0-3", flexible: "2+" }, {
@@ -11,12 +11,12 @@
  * type Example = TypeOf<typeof Example>
  * ```
  *
- * Both the TypeScript type and the codec derive from it. The order of the fields is their order on the wire. One type
- * covers all versions of a message: a field that its version lacks holds its default after decoding, and may be given
- * on encoding only if it holds the default or is `ignorable`.
+ * Both the TypeScript type and the codec are derived from the table. Fields are listed in wire order. One type covers
+ * all versions of a message. If a version lacks a field, decoding sets it to its default, and encoding accepts it only
+ * if it has the default value or is `ignorable`.
  *
- * Defaults when none is given: 0, false, "", the zero uuid, no bytes, no elements, and null for nullable records. This
- * module knows nothing of bytes: see Plan.ts for what a version makes of a table.
+ * The implicit defaults are 0, false, "", the zero UUID, empty bytes, an empty array, and null for nullable records.
+ * This module does not deal with bytes: `Plan.ts` resolves a table for one version.
  */
 import { assert } from "../base/Assert.ts"
 import type { RecordSlices } from "./RecordSlices.ts"
@@ -35,7 +35,10 @@ export type PrimitiveKind =
   | "bytes"
   | "records"
 
-/** int64 is a number; only values beyond 2^53 are a bigint at run time, behind the same type. */
+/**
+ * The TypeScript type of each primitive. An int64 is typed as a number, but values beyond 2^53 are a bigint at run
+ * time.
+ */
 interface PrimitiveTypes {
   bool: boolean
   int8: number
@@ -51,7 +54,7 @@ interface PrimitiveTypes {
   records: Uint8Array
 }
 
-/** Inclusive; `last` is `OPEN` for "and later", and `last < first` is the empty range. */
+/** An inclusive range of versions. `last` is `OPEN` for "and later", and the range is empty if `last < first`. */
 export interface VersionRange {
   readonly first: number
   readonly last: number
@@ -63,11 +66,11 @@ export const NO_VERSIONS: VersionRange = { first: 0, last: -1 }
 export const includes = (range: VersionRange, version: number): boolean =>
   version >= range.first && version <= range.last
 
-/** "3", "0-12", "9+" or "none". */
+/** Parses a range such as "3", "0-12", "9+" or "none". */
 export const versionRange = (text: string): VersionRange => {
   if (text === "none") return NO_VERSIONS
   const parts = /^(\d+)(?:(\+)|-(\d+))?$/.exec(text)
-  assert(parts !== null, `"${text}" is not a range of versions`)
+  assert(parts !== null, `"${text}" is not a version range`)
   const first = Number(parts[1])
   return { first, last: parts[2] === "+" ? OPEN : parts[3] === undefined ? first : Number(parts[3]) }
 }
@@ -80,23 +83,23 @@ export type FieldType =
 export type DefaultValue = null | boolean | number | bigint | string
 
 export interface FieldOptions {
-  /** Versions in which null may stand on the wire; `true` = all of the field's. */
+  /** The versions in which the field is nullable. `true` means all of the field's versions. */
   readonly nullable?: true | string
   readonly default?: DefaultValue
   readonly tag?: number
-  /** Versions in which the field is a tagged one; without it all of the field's, if it has a tag. */
+  /** The versions in which the field is tagged. For a field with a tag, the default is all of its versions. */
   readonly tagged?: string
-  /** Dropped without an error when a version lacks the field. */
+  /** Whether the field is silently dropped when encoding a version that lacks it. */
   readonly ignorable?: true
-  /** Part of the key under which elements of the array are looked up; of no effect on the wire. */
+  /** Whether the field is part of the lookup key for the array's elements. It has no effect on the wire. */
   readonly mapKey?: true
-  /** "none" keeps the classic form of lengths in flexible versions. */
+  /** "none" keeps the classic length encoding in flexible versions. */
   readonly flexible?: "none"
 }
 
 declare const valueType: unique symbol
 
-/** One row of a table; `A` is the type of the decoded value. */
+/** One field in a table. `A` is the type of the decoded value. */
 export interface Field<out A> {
   readonly [valueType]?: () => A
   readonly type: FieldType
@@ -123,7 +126,7 @@ type ElementOf<E extends PrimitiveKind | Fields> = E extends PrimitiveKind
     : never
 type OrNull<O, A> = O extends { readonly nullable: true | string } ? A | null : A
 
-/** What an encoder takes: absent fields stand for their defaults, at every depth; bytes may be in slices. */
+/** The input type of an encoder. Absent fields get their defaults at every depth, and bytes may be given as slices. */
 export type Partially<A> = A extends Uint8Array
   ? A | RecordSlices
   : A extends string | number | boolean | bigint | null | undefined
@@ -174,7 +177,7 @@ export const string = sized("string")
 export const bytes = sized("bytes")
 export const records = sized("records")
 
-/** `element` is the name of a primitive type, or the table of a struct. */
+/** Describes an array. `element` is the name of a primitive type or the field table of a struct. */
 export const array = <E extends PrimitiveKind | Fields, const O extends FieldOptions = NoOptions>(
   versions: string,
   element: E,
@@ -191,10 +194,12 @@ export const struct = <F extends Fields, const O extends FieldOptions = NoOption
   options?: O
 ): Field<OrNull<O, StructOf<F>>> => field({ kind: "struct", fields }, versions, options)
 
-/** The largest int64: Kafka's "no limit" and "unknown" in places where -1 has another meaning. */
+/** The largest int64. Kafka uses it for "no limit" and "unknown" if -1 has another meaning. */
 export const INT64_MAX = 9223372036854775807n
 
-/** A message in all its versions. Values of this type are constants of the program: codecs are cached by identity. */
+/**
+ * The descriptor for all versions of a message. Descriptors must be constants, because codecs are cached by identity.
+ */
 export interface Message<out A> {
   readonly [valueType]?: () => A
   readonly name: string

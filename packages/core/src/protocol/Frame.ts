@@ -1,9 +1,9 @@
 /**
- * Whole frames: int32 length, header, body.
+ * Encodes and decodes whole frames: int32 length, header, body.
  *
- * Encoding gives the frame as parts, in order: `records` of the value are parts of their own, never copied, and belong
- * to the caller until the parts have left the process. Decoding takes the bytes *behind* the length, where the listener
- * has already cut and bounded them. Bytes after the body are tolerated, as in Kafka.
+ * Encoding returns the frame as a list of parts. Each `records` field becomes a separate part without being copied, so
+ * the caller must keep it unchanged until the parts have been sent. Decoding takes the bytes *after* the length prefix,
+ * which the listener has already split and size-checked. As in Kafka, trailing bytes after the body are ignored.
  */
 import type { Api } from "./Api.ts"
 import { codecOf, type Partially } from "./Message.ts"
@@ -20,7 +20,7 @@ import { Writer } from "./Writer.ts"
 
 const LENGTH_BYTES = 4
 
-/** Shared: encoding is synchronous, and finished parts are never written again. */
+/** One shared writer is enough: encoding is synchronous, and finished parts are never overwritten. */
 const writer = new Writer()
 
 const finishFrame = (): Array<Uint8Array> => {
@@ -35,7 +35,7 @@ export const encodeRequestFrame = <Req>(
   clientId: string | null,
   value: Partially<Req>
 ): Array<Uint8Array> => {
-  // A value that failed to encode has left its beginning behind.
+  // Discard any partial output from a value that failed to encode.
   writer.reset()
   writer.int32(0)
   encodeRequestHeader(writer, api, version, correlationId, clientId)
@@ -59,19 +59,19 @@ export const encodeResponseFrame = <Res>(
 export interface DecodedRequest {
   readonly header: RequestHeader
   readonly api: Api
-  /** The API's request. */
+  /** The decoded request body. */
   readonly value: unknown
 }
 
 /**
- * The frame in `[start, end)`. Throws `ProtocolError` when it is malformed or of an API or version that is not
- * spoken.
+ * Decodes the request frame in `[start, end)`. Throws `ProtocolError` if it is malformed or its API or version is not
+ * supported.
  */
 export const decodeRequest = (bytes: Uint8Array, start: number, end: number): DecodedRequest => {
   const reader = new Reader(bytes, start, end)
   const header = decodeRequestHeader(reader)
   const { api, apiKey, apiVersion } = header
-  if (api === undefined) throw new ProtocolError(`API key ${apiKey} version ${apiVersion} is not spoken here`)
+  if (api === undefined) throw new ProtocolError(`API key ${apiKey} version ${apiVersion} is not supported`)
   return { header, api, value: codecOf(api.request, apiVersion).decode(reader) }
 }
 
@@ -80,7 +80,7 @@ export interface DecodedResponse<Res> {
   readonly value: Res
 }
 
-/** The answer in `[start, end)` to a request of this API and version. Throws `ProtocolError` when it is malformed. */
+/** Decodes the response in `[start, end)` for this API and version. Throws `ProtocolError` if it is malformed. */
 export const decodeResponse = <Res>(
   api: Api<unknown, Res>,
   version: number,

@@ -1,7 +1,7 @@
 /**
- * Codec that walks the plan for every value: slow, short and plain.
+ * The interpreted codec, which walks the plan for every value. It is slow but simple.
  *
- * It is the reference against which compiled codecs are tested, and what runs where code generation is forbidden.
+ * It is the reference for testing the compiled codecs, and the fallback if code generation is disabled.
  */
 import { type Codec, rejectAbsent, rejectNull } from "./Codec.ts"
 import { isDefault, makeDefault, type PlanField, type PlanStruct, type PlanType } from "./Plan.ts"

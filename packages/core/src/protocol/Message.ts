@@ -1,12 +1,12 @@
 /**
- * The codec of a message in one version: compiled on first use, then cached.
+ * Provides the codec for one version of a message, compiled on first use and then cached.
  *
  * ```ts
  * const codec = codecOf(ProduceRequest, 9)
  * const request = codec.decode(new Reader(frame, bodyStart, frameEnd))
  * ```
  *
- * Where code generation is forbidden the interpreter stands in; both are fuzzed against each other by the tests.
+ * If code generation is disabled, the interpreter is used instead. The tests fuzz the two against each other.
  */
 import { assert } from "../base/Assert.ts"
 import type { Codec } from "./Codec.ts"
@@ -18,7 +18,7 @@ import { planOf } from "./Plan.ts"
 export type { Codec } from "./Codec.ts"
 export type { Message, Partially, TypeOf } from "./Descriptor.ts"
 
-/** Bounded by the program: one entry a message, one element a version of it. */
+/** The codec cache. Its size is bounded: one entry per message, one element per version. */
 const codecs = new Map<Message<unknown>, Array<Codec<unknown> | undefined>>()
 
 export const codecOf = <A>(message: Message<A>, version: number): Codec<A> => {

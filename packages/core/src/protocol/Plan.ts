@@ -1,9 +1,9 @@
 /**
- * What one version makes of a message: the flat plan from which codecs are built.
+ * The plan for one version of a message: the flat description from which codecs are built.
  *
- * All questions about versions are answered here, once per (message, version): which fields stand on the wire, which of
- * them may be null, which are tagged, which form their lengths have. The interpreter walks a plan, the compiler turns
- * it into straight-line code; both must do the same.
+ * All version-dependent decisions are made here, once per message and version: which fields are on the wire, which are
+ * nullable, which are tagged, and how lengths are encoded. The interpreter walks a plan, and the compiler turns it into
+ * straight-line code. Both must behave identically.
  */
 import { assert } from "../base/Assert.ts"
 import { ZERO_UUID } from "../base/Uuid.ts"
@@ -14,32 +14,32 @@ export type PlanType =
   | { readonly kind: "array"; readonly element: PlanType; readonly elementBytesMin: number }
   | { readonly kind: "struct"; readonly struct: PlanStruct }
 
-/** A constant, or "empty" for a fresh empty array, no bytes, or a struct of defaults. */
+/** A field's default: a constant, or "empty" for a new empty array, empty bytes or a struct of defaults. */
 export type PlanDefault =
   | { readonly constant: null | boolean | number | bigint | string }
   | { readonly constant?: never; readonly empty: true }
 
 export interface PlanField {
   readonly name: string
-  /** Full name for messages, such as `FetchRequest.topics.topic`. */
+  /** The full name for error messages, such as `FetchRequest.topics.topic`. */
   readonly path: string
   readonly type: PlanType
-  /** On the wire of this version, tagged or not. */
+  /** Whether the field exists in this version, tagged or not. */
   readonly present: boolean
   readonly nullable: boolean
   readonly compact: boolean
-  /** -1 unless the field is a tagged one in this version. */
+  /** The tag, or -1 if the field is not tagged in this version. */
   readonly tag: number
   readonly ignorable: boolean
   readonly defaultValue: PlanDefault
 }
 
 export interface PlanStruct {
-  /** All fields in declared order, those that this version lacks too. */
+  /** All fields in declared order, including fields that this version lacks. */
   readonly fields: ReadonlyArray<PlanField>
-  /** Those in the tag section, by ascending tag. */
+  /** The tagged fields, sorted by tag. */
   readonly tagged: ReadonlyArray<PlanField>
-  /** Ends with a tag section. */
+  /** Whether the struct ends with a tag section. */
   readonly flexible: boolean
   readonly bytesMin: number
 }
@@ -96,7 +96,7 @@ const resolveStruct = (fields: Fields, version: number, flexible: boolean, path:
   const resolved = Object.entries(fields).map(([name, field]): PlanField => {
     const compact = flexible && !field.classicLengths
     const fieldPath = `${path}.${name}`
-    assert(/^[a-z][A-Za-z0-9]*$/.test(name), `${fieldPath} must be a plain camelCase name: it becomes code`)
+    assert(/^[a-z][A-Za-z0-9]*$/.test(name), `${fieldPath} must be a plain camelCase name, because it is used in generated code`)
     const tagged = flexible && includes(field.tagged, version)
     const nullable = includes(field.nullable, version)
     return {
@@ -123,7 +123,7 @@ export const planOf = (message: Message<unknown>, version: number): PlanStruct =
   return resolveStruct(message.fields, version, includes(message.flexible, version), message.name)
 }
 
-/** Whether a value, absent included, is the field's default at every depth. */
+/** Whether a value is absent or deeply equal to the field's default. */
 export const isDefault = (field: PlanField, value: unknown): boolean => {
   if (value === undefined) return true
   const { constant } = field.defaultValue
@@ -136,7 +136,7 @@ export const isDefault = (field: PlanField, value: unknown): boolean => {
 const isDefaultStruct = (struct: PlanStruct, value: Record<string, unknown>): boolean =>
   struct.fields.every((field) => isDefault(field, value[field.name]))
 
-/** A fresh default value of the field. */
+/** Creates a new default value for the field. */
 export const makeDefault = (field: PlanField): unknown => {
   const { constant } = field.defaultValue
   if (constant !== undefined) return constant

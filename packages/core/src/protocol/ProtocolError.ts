@@ -1,8 +1,8 @@
 /**
- * The one error a decoder throws: the bytes of the peer are not a message of the protocol.
+ * The only error that a decoder throws: the peer's bytes are not a valid protocol message.
  *
- * It is raised by bytes from outside only. A value of ours that cannot be encoded is a defect of this program and fails
- * an assertion instead. Kafka answers such bytes by closing the connection, and so does the listener.
+ * Only external input causes it. A value that this program cannot encode is a bug and fails an assertion instead. Like
+ * Kafka, the listener closes a connection that sends such bytes.
  */
 export class ProtocolError extends Error {
   override readonly name = "ProtocolError"

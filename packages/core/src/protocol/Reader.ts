@@ -1,26 +1,29 @@
 /**
- * Cursor over the bytes of one message: Kafka's primitive types, big endian.
+ * A cursor that reads Kafka's big-endian primitive types from the bytes of one message.
  *
- * Every length is checked against the bytes that are left before anything is allocated, and the number of array
- * elements of one message is bounded, so hostile bytes cost at most a `ProtocolError`. `bytes` and `records` come out
- * as views of the frame (zero copy): whoever keeps one longer than the frame lives copies it. Strings are copies by
- * nature; short ASCII ones come from a small table of strings seen before, because topic names and client ids repeat
- * for ever and a repeated string object makes every later Map look-up cheaper.
+ * Every length is checked against the remaining bytes before anything is allocated, and the number of array elements
+ * per message is limited, so malicious input causes at most a `ProtocolError`. `bytes` and `records` fields are
+ * returned as zero-copy views of the frame; the caller must copy any that outlive the frame. Strings are always copies.
+ * Short ASCII strings are interned in a small table, because topic names and client ids repeat constantly and reusing a
+ * string object makes later Map lookups cheaper.
  *
- * Both forms of lengths are here: classic (int16 for strings, int32 for bytes and arrays, -1 = null) and compact
- * (unsigned varint of length + 1, 0 = null). The caller knows which one its version uses.
+ * Both length encodings are supported: classic (int16 for strings, int32 for bytes and arrays, -1 = null) and compact
+ * (unsigned varint of length + 1, 0 = null). The caller picks the one that its version uses.
  */
 import { uuidFromBytes } from "../base/Uuid.ts"
 import { ProtocolError } from "./ProtocolError.ts"
 
-/** Array elements that one message may hold in total, whatever its frame size, unless its reader allows fewer. */
+/** The default limit on the total number of array elements in one message, regardless of frame size. */
 export const MAX_ELEMENTS = 1 << 21
 
 const SHORT_TEXT_MAX = 64
 const TEXT_SLOTS = 2048
 const UUID_SLOTS = 1024
 
-/** The part of Node's Buffer that reads text much faster than TextDecoder; present on a Uint8Array that is a Buffer. */
+/**
+ * Methods of Node's Buffer that decode text much faster than TextDecoder. They exist only if the Uint8Array is a
+ * Buffer.
+ */
 interface TextSlices {
   readonly latin1Slice?: (start: number, end: number) => string
   readonly utf8Slice?: (start: number, end: number) => string
@@ -81,7 +84,7 @@ export class Reader {
     this.end = end
   }
 
-  /** Point the same reader at another message. */
+  /** Points this reader at another message. */
   reset(bytes: Uint8Array, start: number, end: number): this {
     this.bytes = bytes
     this.pos = start
@@ -94,7 +97,7 @@ export class Reader {
     return this.end - this.pos
   }
 
-  /** Move over `length` bytes and return where they begin. */
+  /** Advances by `length` bytes and returns their start position. */
   take(length: number): number {
     const pos = this.pos
     if (length > this.end - pos) this.short(length)
@@ -132,7 +135,10 @@ export class Reader {
     return this.int32() >>> 0
   }
 
-  /** A number; a bigint only when the value lies beyond 2^53 (typed as number because the hot path never meets one). */
+  /**
+   * Reads an int64. Values beyond 2^53 are returned as a bigint, but typed as a number because the hot path never sees
+   * them.
+   */
   int64(): number {
     const high = this.int32()
     const small = this.int32()
@@ -148,7 +154,7 @@ export class Reader {
     return new DataView(this.bytes.buffer, this.bytes.byteOffset + p, 8).getFloat64(0)
   }
 
-  /** Kafka's text form: 22 characters of base64url. */
+  /** Reads a UUID and returns it in Kafka's text form: 22 characters of base64url. */
   uuid(): string {
     const p = this.take(16)
     const bytes = this.bytes
@@ -222,7 +228,7 @@ export class Reader {
     return length < 0 ? null : this.slice(length)
   }
 
-  /** Number of elements of an array, each of which takes at least `elementBytes`; -1 stands for null. */
+  /** Reads the length of an array whose elements are at least `elementBytes` long. Returns -1 for null. */
   nullableArrayLength(elementBytes: number): number {
     const length = this.int32()
     if (length < -1) this.badLength("array", length)
@@ -245,29 +251,29 @@ export class Reader {
     return this.boundedCount(length, elementBytes)
   }
 
-  /** Presence of a nullable struct outside the tag section. */
+  /** Reads the presence flag of an untagged nullable struct. */
   structPresent(): boolean {
     return this.int8() >= 0
   }
 
-  /** Presence of a nullable struct in a tagged field. */
+  /** Reads the presence flag of a nullable struct in a tagged field. */
   taggedStructPresent(): boolean {
     return this.unsignedVarint() !== 0
   }
 
-  /** Size of a tagged field, as the position where it must end. */
+  /** Reads the size of a tagged field and returns its end position. */
   tagEnd(): number {
     const size = this.unsignedVarint()
     if (size > this.end - this.pos) this.short(size)
     return this.pos + size
   }
 
-  /** A known tagged field has been read: it must have used exactly its size. */
+  /** Checks that reading a known tagged field consumed exactly its declared size. */
   closeTag(tag: number, end: number): void {
-    if (this.pos !== end) throw new ProtocolError(`tagged field ${tag} does not fill its declared size`)
+    if (this.pos !== end) throw new ProtocolError(`tagged field ${tag} does not match its declared size`)
   }
 
-  /** Move over a tag section none of whose fields is known. */
+  /** Skips a tag section that has no known fields. */
   skipTags(): void {
     let count = this.unsignedVarint()
     while (count-- > 0) {
@@ -292,7 +298,7 @@ export class Reader {
     if (count <= 0) return count
     if (count * elementBytes > this.end - this.pos) this.short(count * elementBytes)
     this.elementsLeft -= count
-    if (this.elementsLeft < 0) throw new ProtocolError(`a message may hold at most ${this.elementsMax} array elements`)
+    if (this.elementsLeft < 0) throw new ProtocolError(`a message can have at most ${this.elementsMax} array elements`)
     return count
   }
 
@@ -310,14 +316,14 @@ export class Reader {
   }
 
   private short(wanted: number): never {
-    throw new ProtocolError(`${wanted} bytes are wanted at ${this.pos} and the message has ${this.end - this.pos} left`)
+    throw new ProtocolError(`expected ${wanted} bytes at position ${this.pos}, but the message has only ${this.end - this.pos} left`)
   }
 
   private missing(what: string): never {
-    throw new ProtocolError(`null stands at ${this.pos} where a ${what} is required`)
+    throw new ProtocolError(`expected a non-null ${what} at position ${this.pos}`)
   }
 
   private badLength(what: string, length: number): never {
-    throw new ProtocolError(`${what} length ${length} at ${this.pos} is negative`)
+    throw new ProtocolError(`${what} length ${length} at position ${this.pos} is negative`)
   }
 }

@@ -1,12 +1,12 @@
 /**
- * A `records` field made of several pieces of memory, for an encoder that is not to copy them together.
+ * A `records` field that consists of several buffers, so that the encoder does not have to concatenate them.
  *
- * Read paths find the batches of an answer in different places; on the wire they lie behind each other. Decoders never
- * make one: what was received is contiguous.
+ * The read path finds the batches for a response in different places, but on the wire they are contiguous. Decoders
+ * never create this type, because received data is already contiguous.
  */
 export class RecordSlices {
   readonly slices: ReadonlyArray<Uint8Array>
-  /** Bytes in all slices. */
+  /** The total size of all slices, in bytes. */
   readonly length: number
 
   constructor(slices: ReadonlyArray<Uint8Array>) {

@@ -1,5 +1,6 @@
 /**
- * What stands in front of every message: who asks what, in which version, and the number that pairs answer and request.
+ * Request and response headers: the API, its version, the client id, and the correlation id that matches a response to
+ * its request.
  *
  * ```text
  * request  v1: apiKey int16, apiVersion int16, correlationId int32, clientId nullable string (int16 length, always)
@@ -7,8 +8,9 @@
  * response v0: correlationId int32
  * response v1: v0, tag section            (flexible versions, but never ApiVersions)
  * ```
- * A header of an unknown API or version is read as far as the client id, because what follows is then unknown: the
- * dispatcher answers ApiVersions and closes the connection for everything else. Nobody may read such a body.
+ * For an unknown API or version, the header is read only through the client id, because the format of the rest is
+ * unknown. The body must not be read. The dispatcher then responds if the API is ApiVersions, and otherwise closes the
+ * connection.
  */
 import type { Api } from "./Api.ts"
 import { apis } from "./ApiKeys.ts"
@@ -20,11 +22,11 @@ export interface RequestHeader {
   readonly apiVersion: number
   readonly correlationId: number
   readonly clientId: string | null
-  /** The API, when this version of it can be decoded; the reader then stands at the body. */
+  /** The API, if this version of it can be decoded. The reader is then positioned at the body. */
   readonly api: Api | undefined
 }
 
-/** Leaves the reader at the body, or behind the client id when `api` is undefined. */
+/** Decodes a request header. Leaves the reader at the body, or after the client id if `api` is undefined. */
 export const decodeRequestHeader = (reader: Reader): RequestHeader => {
   const apiKey = reader.int16()
   const apiVersion = reader.int16()
@@ -50,7 +52,7 @@ export const encodeRequestHeader = (
   if (api.requestHeaderVersion(apiVersion) === 2) writer.unsignedVarint(0)
 }
 
-/** Returns the correlation id; the reader then stands at the body. */
+/** Returns the correlation id and leaves the reader at the body. */
 export const decodeResponseHeader = (reader: Reader, api: Api, apiVersion: number): number => {
   const correlationId = reader.int32()
   if (api.responseHeaderVersion(apiVersion) === 1) reader.skipTags()

@@ -1,5 +1,5 @@
 /**
- * Election types of ElectLeaders that Kafka does not have. They carry `cluster reset-partition`, which therefore needs the same
- * permission as an unclean election. A result without an error has the description of the loss as its message.
+ * Extra election types for ElectLeaders that Kafka does not have. `cluster reset-partition` uses them, so it needs the
+ * same permission as an unclean election. On success, the result's message describes the data loss.
  */
 export const ResetElection = { PLAN: 100, EXECUTE: 101 } as const

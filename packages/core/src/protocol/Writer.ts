@@ -1,26 +1,28 @@
 /**
- * Builds the bytes of one message after another: Kafka's primitive types, big endian.
+ * A writer that encodes Kafka's big-endian primitive types, one message at a time.
  *
- * Small values go into a chunk of memory that is handed out from front to back and never written twice, so the parts
- * that `finish` returns stay valid for as long as someone holds them, while the writer goes on with the next message.
- * `records` are never copied: they are remembered as foreign slices between the parts, and their owner must keep them
- * unchanged until the parts have left the process.
+ * Small values go into a chunk of memory that is filled from front to back and never reused. So the parts that `finish`
+ * returns stay valid while the writer continues with the next message. `records` are never copied: they become external
+ * slices between the parts, and their owner must keep them unchanged until the parts have been sent.
  *
- * Values that do not fit their type are defects of the caller and fail an assertion.
+ * A value that does not fit its type is a bug in the caller and fails an assertion.
  */
 import { assert } from "../base/Assert.ts"
 import { uuidToBytes } from "../base/Uuid.ts"
 import { RecordSlices } from "./RecordSlices.ts"
 
 const CHUNK_BYTES = 64 * 1024
-/** Room left in a chunk below which a new message starts in a fresh one instead of being moved while it grows. */
+/**
+ * If a chunk has less space left than this, the next message starts in a new chunk, so that it need not be moved as it
+ * grows.
+ */
 const CHUNK_REST_BYTES = 512
 const SHORT_TEXT_MAX = 64
 const STRING_BYTES_MAX = 32767
 
 const utf8 = new TextEncoder()
 
-/** Topic ids repeat for ever: the bytes of those written before. */
+/** A cache of encoded UUIDs, because the same topic ids are written again and again. */
 const uuidSlots: Array<string> = new Array(256).fill("")
 const uuidBytes = new Uint8Array(256 * 16)
 
@@ -47,7 +49,7 @@ export class Writer {
   private start = 0
   private pos = 0
   private foreign: Array<Uint8Array> = []
-  /** Where each foreign slice stands, counted from `start`. Invariant: ascending, one for one with `foreign`. */
+  /** The position of each external slice, relative to `start`. Invariant: ascending, and parallel to `foreign`. */
   private cuts: Array<number> = []
   private foreignBytes = 0
 
@@ -55,12 +57,12 @@ export class Writer {
     this.bytes = new Uint8Array(chunkBytes)
   }
 
-  /** Bytes of the message so far, foreign slices included. */
+  /** The size of the current message in bytes, including external slices. */
   get length(): number {
     return this.pos - this.start + this.foreignBytes
   }
 
-  /** Forget the unfinished message. */
+  /** Discards the unfinished message. */
   reset(): this {
     this.pos = this.start
     if (this.foreign.length === 0) return this
@@ -70,7 +72,7 @@ export class Writer {
     return this
   }
 
-  /** The message as parts in order; the writer is ready for the next one. */
+  /** Returns the message as a list of parts, and prepares the writer for the next message. */
   finish(): Array<Uint8Array> {
     const { bytes, start, cuts, foreign } = this
     const parts: Array<Uint8Array> = foreign.length === 0 ? [bytes.subarray(start, this.pos)] : []
@@ -93,7 +95,7 @@ export class Writer {
     return parts
   }
 
-  /** The message as one piece: copies when there are foreign slices. */
+  /** Returns the message as one array. Copies if there are external slices. */
   finishBytes(): Uint8Array {
     const length = this.length
     const parts = this.finish()
@@ -113,36 +115,36 @@ export class Writer {
   }
 
   int8(value: number): void {
-    assert((value << 24) >> 24 === value, "an int8 field must hold an integer of 8 bits")
+    assert((value << 24) >> 24 === value, "an int8 field must hold an 8-bit integer")
     const p = this.room(1)
     this.bytes[p] = value
   }
 
   int16(value: number): void {
-    assert((value << 16) >> 16 === value, "an int16 field must hold an integer of 16 bits")
+    assert((value << 16) >> 16 === value, "an int16 field must hold a 16-bit integer")
     const p = this.room(2)
     this.bytes[p] = value >> 8
     this.bytes[p + 1] = value
   }
 
   uint16(value: number): void {
-    assert((value & 0xffff) === value, "a uint16 field must hold an unsigned integer of 16 bits")
+    assert((value & 0xffff) === value, "a uint16 field must hold an unsigned 16-bit integer")
     const p = this.room(2)
     this.bytes[p] = value >> 8
     this.bytes[p + 1] = value
   }
 
   int32(value: number): void {
-    assert((value | 0) === value, "an int32 field must hold an integer of 32 bits")
+    assert((value | 0) === value, "an int32 field must hold a 32-bit integer")
     this.putInt32(this.room(4), value)
   }
 
   uint32(value: number): void {
-    assert(value >>> 0 === value, "a uint32 field must hold an unsigned integer of 32 bits")
+    assert(value >>> 0 === value, "a uint32 field must hold an unsigned 32-bit integer")
     this.putInt32(this.room(4), value)
   }
 
-  /** Takes a bigint too, though typed as number: see `Reader.int64`. */
+  /** Writes an int64. Also accepts a bigint, although it is typed as a number: see `Reader.int64`. */
   int64(value: number): void {
     const p = this.room(8)
     if (typeof value === "number") {
@@ -152,7 +154,7 @@ export class Writer {
       this.putInt32(p + 4, value - high * 4294967296)
     } else {
       const wide = value as unknown as bigint
-      assert(typeof wide === "bigint" && BigInt.asIntN(64, wide) === wide, "an int64 field must hold 64 bits")
+      assert(typeof wide === "bigint" && BigInt.asIntN(64, wide) === wide, "an int64 field must hold a 64-bit integer")
       this.putInt32(p, Number(wide >> 32n))
       this.putInt32(p + 4, Number(wide & 0xffffffffn))
     }
@@ -191,7 +193,7 @@ export class Writer {
       this.pos = p
     }
     const length = utf8Length(value)
-    assert(length <= STRING_BYTES_MAX, "a string of the classic form holds at most 32767 bytes")
+    assert(length <= STRING_BYTES_MAX, "a non-compact string can be at most 32767 bytes")
     this.int16(length)
     this.utf8(value, length)
   }
@@ -211,7 +213,7 @@ export class Writer {
       this.pos = p
     }
     const length = utf8Length(value)
-    assert(length <= STRING_BYTES_MAX, "a string holds at most 32767 bytes")
+    assert(length <= STRING_BYTES_MAX, "a string can be at most 32767 bytes")
     this.unsignedVarint(length + 1)
     this.utf8(value, length)
   }
@@ -241,7 +243,7 @@ export class Writer {
     else this.compactByteString(value)
   }
 
-  /** Record batches: the length, then the caller's own memory as parts of their own. */
+  /** Writes the length of the record batches, then adds the caller's buffers as separate parts. */
   records(value: Uint8Array | RecordSlices): void {
     this.int32(value.length)
     this.slice(value)
@@ -262,7 +264,7 @@ export class Writer {
     else this.compactRecords(value)
   }
 
-  /** Number of elements, or -1 for null. */
+  /** Writes the number of elements, or -1 for null. */
   arrayLength(count: number): void {
     this.int32(count)
   }
@@ -279,13 +281,16 @@ export class Writer {
     this.unsignedVarint(present ? 1 : 0)
   }
 
-  /** Begin a tagged field whose size is not known yet; give the result to `closeTag`. */
+  /** Starts a tagged field whose size is not yet known. Pass the result to `closeTag`. */
   openTag(tag: number): number {
     this.unsignedVarint(tag)
     return this.room(1) - this.start
   }
 
-  /** Put the size in front of what was written since `openTag`, which moves: tagged fields are small. */
+  /**
+   * Inserts the size before the bytes written since `openTag`. This may move them, which is cheap because tagged fields
+   * are small.
+   */
   closeTag(mark: number): void {
     const at = this.start + mark
     const size = this.pos - at - 1
@@ -293,19 +298,19 @@ export class Writer {
     assert(this.cuts.length === 0 || this.cuts[this.cuts.length - 1]! <= mark, "a tagged field cannot hold records")
     if (prefix > 1) {
       this.room(prefix - 1)
-      // `room` may have moved the message to a larger chunk: positions are counted from its start.
+      // `room` may have moved the message to a larger chunk, so recompute positions from `start`.
       this.bytes.copyWithin(this.start + mark + prefix, this.start + mark + 1, this.start + mark + 1 + size)
     }
     this.putUnsignedVarint(this.start + mark, size)
   }
 
-  /** Overwrite an int32 at `at` bytes from the beginning of the message, before any foreign slice. */
+  /** Overwrites the int32 at offset `at` in the message. It must come before any external slice. */
   patchInt32(at: number, value: number): void {
     assert(this.cuts.length === 0 || at + 4 <= this.cuts[0]!, "only the head of a message can be patched")
     this.putInt32(this.start + at, value)
   }
 
-  /** Bytes as they are, copied, without a length. */
+  /** Copies raw bytes into the message, without a length prefix. */
   copy(value: Uint8Array | RecordSlices): void {
     if (value instanceof RecordSlices) {
       for (const slice of value.slices) this.copy(slice)
@@ -315,7 +320,7 @@ export class Writer {
     this.bytes.set(value, p)
   }
 
-  /** Bytes as they are, not copied, without a length. */
+  /** Adds raw bytes as an external slice, without copying and without a length prefix. */
   slice(value: Uint8Array | RecordSlices): void {
     if (value.length === 0) return
     if (value instanceof RecordSlices) {
@@ -330,10 +335,10 @@ export class Writer {
   private utf8(value: string, length: number): void {
     const p = this.room(length)
     const { written } = utf8.encodeInto(value, this.bytes.subarray(p, p + length))
-    assert(written === length, "the UTF-8 length of a string must be what was announced")
+    assert(written === length, "the encoded length of a string must match its computed UTF-8 length")
   }
 
-  /** False when the text is not ASCII; what was written then is of no use. */
+  /** Writes ASCII text. Returns false if the text is not ASCII, in which case the written bytes are invalid. */
   private putAscii(value: string, at: number): boolean {
     const bytes = this.bytes
     let high = 0
@@ -354,7 +359,7 @@ export class Writer {
   }
 
   private putUnsignedVarint(p: number, value: number): number {
-    assert(value >>> 0 === value, "an unsigned varint must hold an unsigned integer of 32 bits")
+    assert(value >>> 0 === value, "an unsigned varint must hold an unsigned 32-bit integer")
     const bytes = this.bytes
     let rest = value
     while (rest > 0x7f) {
@@ -365,7 +370,10 @@ export class Writer {
     return p
   }
 
-  /** Reserve `length` bytes and return where they begin. May replace `this.bytes`: call it before that is looked at. */
+  /**
+   * Reserves `length` bytes and returns their start position. It may replace `this.bytes`, so call it before reading
+   * that field.
+   */
   private room(length: number): number {
     if (this.pos + length > this.bytes.length) this.grow(length)
     const pos = this.pos

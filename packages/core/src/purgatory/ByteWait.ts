@@ -1,40 +1,43 @@
 /**
- * Waiting until enough bytes have become readable: one reader over many partitions, many readers on one partition.
+ * Lets delayed fetches wait until enough bytes are readable. One reader can wait on many partitions, and many readers
+ * on one partition.
  *
- * `ReadableBytes` counts what becomes readable in one partition. A `ByteWait` is one reader that misses a number of bytes,
- * wherever they come. Looking at every reader at each append would cost readers times appends; instead a reader deals what
- * it misses out to its partitions as *shares*. While no share is reached the sum is not either, so an append looks at one
- * number: the lowest mark of its partition's heap. A share that is reached gets half of what was kept back; when nothing is
- * left to give, all shares are counted and dealt anew. So a reader costs O(partitions x log(missing bytes)) for its whole
- * wait, however many appends there are.
+ * `ReadableBytes` counts the bytes that become readable in one partition. A `ByteWait` is one reader that needs a
+ * number of bytes from any of its partitions. Checking every reader on every append would cost readers × appends.
+ * Instead, a reader divides the missing bytes into one *share* per partition and keeps some in reserve. Until a share
+ * is reached, the total cannot have been reached, so an append checks only one number: the lowest threshold in its
+ * partition's heap. A share that is reached is renewed with half of the reserve. When the reserve runs out, all shares
+ * are counted and the remainder is divided again. So a reader costs O(partitions × log(missing bytes)) over its whole
+ * wait, regardless of the number of appends.
  *
- * A partition counts for a reader with at most its `room` (`partitionMaxBytes`). What cannot be reached at all has no mark.
+ * A partition contributes at most its `room` (`partitionMaxBytes`) to a reader. A share that can never be reached has
+ * no threshold.
  *
- * It deliberately knows no offsets, no time and no answers. `wake` may come too early (bytes can go again): whoever is woken
- * looks, and parks anew. It never comes too late.
+ * This module knows nothing about offsets, time or responses. `wake` is never late, but it can be early, because
+ * readable bytes can disappear again. A woken reader must check, and wait again if necessary.
  *
- * **Owner** a `ByteWait` belongs to its reader, who ends it with `cancel`; it is in the heaps of its partitions until then.
+ * **Owner** the reader owns its `ByteWait` and must call `cancel`. Until then, it stays in the heaps of its partitions.
  */
 import { assert } from "../base/Assert.ts"
 import { type DeadlineHandle, DeadlineHeap } from "../base/DeadlineHeap.ts"
 
-/** Bytes that became readable in one partition since somebody began to wait there. */
+/** A counter of the bytes that have become readable in one partition since a reader started waiting on it. */
 export class ReadableBytes {
   #total = 0
-  /** A mark is a total: the heap's time are bytes. */
+  /** The shares by threshold. The heap's "deadlines" are byte totals. */
   readonly #shares = new DeadlineHeap<Share>()
 
   get total(): number {
     return this.#total
   }
-  /** Shares, not readers: one that names the partition twice counts twice. */
+  /** The number of waiting shares. A reader that lists the partition twice counts twice. */
   get waiting(): number {
     return this.#shares.size
   }
 
-  /** `bytes` more may be read. Wakes those for whom that is enough. */
+  /** Adds newly readable bytes, and wakes the readers that now have enough. */
   arrived(bytes: number): void {
-    assert(bytes >= 0, "readable bytes only arrive")
+    assert(bytes >= 0, "the number of newly readable bytes must not be negative")
     this.#total += bytes
     let share = this.#shares.popExpired(this.#total)
     while (share !== undefined) {
@@ -43,7 +46,7 @@ export class ReadableBytes {
     }
   }
 
-  /** Something else happened that every reader must look at: the log start moved, the partition closed. */
+  /** Wakes every reader, for events such as a change of the log start offset or the partition closing. */
   wakeAll(): void {
     for (const share of this.#shares.items()) share.wait.wake()
   }
@@ -58,15 +61,15 @@ export class ReadableBytes {
   }
 }
 
-/** What one reader waits for in one partition. */
+/** One reader's share of the wait in one partition. */
 class Share {
   readonly wait: ByteWait
   readonly place: ReadableBytes
-  /** What this partition may still count for. */
+  /** The number of bytes that this partition can still contribute. */
   room: number
-  /** Total of the partition up to which it has been counted. */
+  /** The partition's byte total at the last count. */
   countedTo: number
-  /** Its part of what is missing. */
+  /** This share's part of the missing bytes. */
   bytes = 0
   handle: DeadlineHandle<Share> | undefined
 
@@ -77,7 +80,7 @@ class Share {
     this.countedTo = place.total
   }
 
-  /** Counts what has come and returns how much of it counts for the reader. */
+  /** Counts the bytes that arrived since the last count, and returns how many of them the reader can use. */
   count(): number {
     const counted = Math.min(this.place.total - this.countedTo, this.room)
     this.countedTo = this.place.total
@@ -85,7 +88,7 @@ class Share {
     return counted
   }
 
-  /** Sets the mark. A part that the room does not hold cannot be reached. */
+  /** Sets the threshold. A share larger than the remaining capacity can never be reached. */
   wakesAfter(bytes: number): void {
     this.remove()
     this.bytes = bytes
@@ -104,10 +107,10 @@ class Share {
 }
 
 export class ByteWait {
-  /** Called once enough may have come, and by `wakeAll`: then more than once. */
+  /** Called when enough bytes may have arrived. `wakeAll` also calls it, possibly more than once. */
   readonly wake: () => void
   #missing = 0
-  /** The part of `#missing` that no share has. */
+  /** The reserve: the part of `#missing` that is not assigned to a share. */
   #kept = 0
   #shares: Array<Share> = []
 
@@ -115,30 +118,30 @@ export class ByteWait {
     this.wake = wake
   }
 
-  /** How many heap entries it holds. */
+  /** The number of heap entries that this reader holds. */
   get parked(): number {
     return this.#shares.length
   }
 
-  /** `room`: what the partition may count for at most. */
+  /** Adds a partition to wait on. `room` is the most that it can contribute. */
   at(place: ReadableBytes, room: number): void {
     this.#shares.push(new Share(this, place, Math.max(0, room)))
   }
 
-  /** Begins to wait for `missing` bytes in the places named by `at`. */
+  /** Starts waiting for `missing` bytes in the partitions added with `at`. */
   park(missing: number): void {
-    assert(missing > 0, "who misses nothing does not wait")
+    assert(missing > 0, "a reader must be missing at least one byte to wait")
     this.#missing = missing
     this.#deal()
   }
 
-  /** Leaves all heaps. The object may be used anew. */
+  /** Removes the reader from all heaps. The object can then be reused. */
   cancel(): void {
     for (const share of this.#shares) share.remove()
     this.#shares = []
   }
 
-  /** Internal to this module: a share has its bytes, and is in no heap. */
+  /** Internal to this module. Called when a share has reached its threshold and left the heap. */
   reached(share: Share): void {
     share.handle = undefined
     const counted = share.count()
@@ -161,13 +164,13 @@ export class ByteWait {
     this.wake()
   }
 
-  /** Half of what is missing goes to the shares, evenly; the other half is kept for those that are reached. */
+  /** Divides half of the missing bytes evenly among the shares, and keeps the other half in reserve. */
   #deal(): void {
     let room = 0
     for (const share of this.#shares) room += share.room
     const parts = this.#shares.length
     const reachable = room >= this.#missing
-    // Whole bytes: no share reached means that each lacks at least one, so parts of one byte are never too many.
+    // Rounding up to one byte is safe: until a one-byte share is reached, its partition has received nothing.
     const whole = parts === 1 ? this.#missing : Math.max(1, Math.floor(this.#missing / (2 * parts)))
     const bytes = reachable ? whole : 0
     this.#kept = Math.max(0, this.#missing - bytes * parts)

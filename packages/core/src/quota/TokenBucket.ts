@@ -1,13 +1,14 @@
 /**
- * What somebody may still use: tokens come at the rate of his quota and may be saved up to a burst. Who has used too much
- * pauses until it is paid back.
+ * A token bucket for client quotas. Tokens accrue at the quota rate, up to a burst limit. A client that has used too
+ * many is throttled until its debt is repaid.
  *
- * As long as it is not below zero anything may be taken, however much, so that whoever takes a large piece makes progress.
- * The pause after it is the one that Kafka tells: used / quota - span. Kafka itself averages over a span of sampled windows,
- * and lets a client that used a whole span's worth at once do so again when its window is forgotten: with large requests
- * that comes to a quarter above the quota (Kafka replaced it where that mattered most, KIP-599). A bucket holds the rate.
+ * While the balance is not negative, a client can take any amount, so large requests still make progress. The resulting
+ * throttle time is the same as Kafka's: used / quota - window span. Kafka averages over sampled windows instead, so a
+ * client that uses a whole span's quota at once can do so again as soon as that window expires. With large requests,
+ * this exceeds the quota by about a quarter (KIP-599 replaced the algorithm where it mattered most). A token bucket
+ * enforces the exact rate.
  *
- * Time is an argument; a clock that goes back gives nothing. One owner.
+ * Time is passed in, and a clock that goes backward adds no tokens. A bucket has a single owner.
  * @see KIP-13, KIP-219, KIP-599
  */
 export class TokenBucket {
@@ -23,7 +24,7 @@ export class TokenBucket {
     this.#atMs = nowMs
   }
 
-  /** From now on; what is saved up stays, as far as it fits. */
+  /** Changes the rate and the burst limit. Saved tokens are kept, up to the new limit. */
   limit(perSecond: number, burst: number, nowMs: number): void {
     this.#refill(nowMs)
     this.#perSecond = perSecond
@@ -31,24 +32,24 @@ export class TokenBucket {
     this.#tokens = Math.min(this.#tokens, burst)
   }
 
-  /** Negative while something has to be paid back. */
+  /** Returns the balance, which is negative while the client is in debt. */
   tokens(nowMs: number): number {
     this.#refill(nowMs)
     return this.#tokens
   }
 
-  /** Nothing is owed and nothing more can be saved: a fresh one would be the same. */
+  /** Whether the bucket is full, and so equivalent to a new one. */
   isFull(nowMs: number): boolean {
     return this.tokens(nowMs) >= this.#burst
   }
 
-  /** Negative gives back. */
+  /** Takes tokens. A negative count returns them. */
   take(count: number, nowMs: number): void {
     this.#refill(nowMs)
     this.#tokens = Math.min(this.#burst, this.#tokens - count)
   }
 
-  /** Until nothing has to be paid back. */
+  /** Returns the time until the balance is no longer negative. */
   throttleMs(nowMs: number): number {
     this.#refill(nowMs)
     return this.#tokens >= 0 ? 0 : Math.ceil((-this.#tokens * 1000) / this.#perSecond)

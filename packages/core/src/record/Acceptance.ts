@@ -1,14 +1,14 @@
 /**
- * The records of a produced batch: looked through, and brought into the form in which the topic stores them.
+ * Validates the records of a produced batch and converts the batch to the form in which the topic stores it.
  *
- * What a producer claims in its header is not believed where the records tell it. Readers search, expire and compact by
- * it:
- * - `maxTimestamp` becomes the largest time of the records. Some clients leave it at -1 or leave out records without a time.
- * - The delete-horizon bit, which only compaction may set, is cleared: it gives `baseTimestamp` another meaning.
- * - Records are numbered 0 … n-1.
+ * Header fields that can be derived from the records are not trusted, because lookups, retention and compaction depend
+ * on them:
+ * - `maxTimestamp` is set to the largest record timestamp. Some clients send -1 or skip records without a timestamp.
+ * - The delete-horizon bit is cleared. Only compaction may set it, because it changes the meaning of `baseTimestamp`.
+ * - Records are renumbered 0 … n-1.
  *
- * Also here: another codec when the topic asks for one. Pure and synchronous, so that the same function serves small batches
- * in the event loop and large ones in the codec thread.
+ * The batch is also recompressed if the topic requires another codec. The code is pure and synchronous, so the same
+ * function handles small batches on the event loop and large ones in the codec thread.
  */
 import { writeInt16, writeInt32, writeInt64 } from "../base/Bytes.ts"
 import { readVarint, readVarlong, varintSize, writeVarint } from "../base/Varint.ts"
@@ -22,9 +22,9 @@ const { Codec } = RecordBatch
 
 /** The form in which a topic stores batches. */
 export interface StoredForm {
-  /** Undefined: the producer's. */
+  /** Undefined keeps the producer's codec. */
   readonly codec: RecordBatch.Codec | undefined
-  /** Undefined: the codec's own. */
+  /** Undefined uses the codec's default level. */
   readonly level: number | undefined
 }
 
@@ -32,14 +32,14 @@ export interface Codecs extends Unfolding {
   readonly compress: Compressor
 }
 
-/** One for all: nothing suspends between a scan and its use. */
+/** One shared instance is enough, because nothing suspends between a scan and the use of its result. */
 const scan = new RecordScan()
 
 /**
- * The batch as it is to be stored: `batch` itself, its header put right in place, or new bytes. Otherwise the reason is in
- * `rejection`, and `batch` unchanged. `batch` is exactly one batch with a valid header.
+ * Returns the batch to store: either `batch` itself with its header corrected in place, or a new array. On an error,
+ * `rejection` holds the reason and `batch` is unchanged. `batch` must be exactly one batch with a valid header.
  *
- * **Errors** a fault of the kind `tooLarge` is given back as it is: with a higher limit it might be none.
+ * **Errors** a `tooLarge` fault is returned as is, because a retry with a higher limit might succeed.
  */
 export function acceptRecords(
   batch: Uint8Array,
@@ -70,11 +70,11 @@ export function acceptRecords(
   return reject(
     rejection,
     ErrorCode.MESSAGE_TOO_LARGE,
-    `The batch is larger after recompression than max.message.bytes=${rules.maxMessageBytes}.`
+    `After recompression, the batch is larger than max.message.bytes=${rules.maxMessageBytes}.`
   )
 }
 
-/** True when something was wrong; the CRC is stale then. */
+/** Corrects the header in place. Returns true if it changed anything, in which case the CRC is stale. */
 function mendHeader(batch: Uint8Array, rules: BatchRules): boolean {
   let mended = false
   if (RecordBatch.hasDeleteHorizon(batch, 0)) {
@@ -82,7 +82,7 @@ function mendHeader(batch: Uint8Array, rules: BatchRules): boolean {
     writeInt16(batch, RecordBatch.ATTRIBUTES_AT, attributes)
     mended = true
   }
-  // The other type of topic stamps the batch when it is appended.
+  // A LogAppendTime topic sets the timestamp when the batch is appended.
   if (rules.timestampType !== "CreateTime") return mended
   const largest = Math.max(RecordBatch.NO_TIMESTAMP, RecordBatch.baseTimestamp(batch, 0) + scan.timestampDeltaMax)
   if (RecordBatch.maxTimestamp(batch, 0) === largest) return mended
@@ -95,7 +95,7 @@ function withCrc(batch: Uint8Array): Uint8Array {
   return batch
 }
 
-/** The header of `batch` before `records` in another codec; the CRC is stale. */
+/** Builds a batch from the header of `batch` and `records`, compressed with `codec`. The CRC is stale. */
 function rebuilt(
   batch: Uint8Array,
   records: Uint8Array,
@@ -104,7 +104,7 @@ function rebuilt(
   { compress }: Codecs,
   bytesMax: number
 ): Uint8Array {
-  // What will be refused for its size need not be copied first.
+  // Avoid copying a batch that will be rejected for its size.
   const fits = codec !== Codec.NONE || records.length <= bytesMax
   const body = fits ? compress(codec, records, level) : records
   if (body.length > bytesMax) return body
@@ -117,9 +117,9 @@ function rebuilt(
   return stored
 }
 
-/** The records `bytes[start …]`, which parse, with the offsets 0 … n-1 inside their batch. */
+/** Returns the records from `start` on, renumbered with offset deltas 0 … n-1. The records must be well formed. */
 function renumbered(bytes: Uint8Array, start: number): Uint8Array {
-  // An offset and the length before it may need 4 bytes more than they had, and a record has at least 7.
+  // Twice the size is enough: a record is at least 7 bytes, and its offset and length fields grow by at most 4.
   const output = new Uint8Array(2 * (bytes.length - start))
   const cursor = { bytes, pos: start, end: bytes.length }
   let at = 0

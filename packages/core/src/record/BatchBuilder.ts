@@ -1,10 +1,10 @@
 /**
- * Builds record batches: for the coordinators' own logs, for markers, for compaction, for clients and tests.
+ * Builds record batches for the coordinator logs, transaction markers, compaction, clients and tests.
  *
- * Records go into one growing array owned by the builder, `finish` copies them out once (compressed if asked) behind a
- * header with a right CRC. A builder can be used again after `reset`, which keeps its array.
+ * Records are appended to a growing array that the builder owns. `finish` copies them out once, compressed if
+ * requested, after a header with the correct CRC. `reset` keeps the array, so a builder can be reused.
  *
- * It deliberately does not split: the caller watches `sizeInBytes` against its limit.
+ * The builder never splits a batch: the caller must check `sizeInBytes` against its limit.
  */
 import { assert } from "../base/Assert.ts"
 import { utf8Bytes, writeInt16, writeInt32, writeInt64 } from "../base/Bytes.ts"
@@ -14,7 +14,7 @@ import * as RecordBatch from "./RecordBatch.ts"
 import type { RecordHeader } from "./Records.ts"
 
 export interface RecordInput {
-  /** Milliseconds; absent: that of the batch's first record, or -1 (none). */
+  /** In milliseconds. Defaults to the timestamp of the batch's first record, or -1 (no timestamp). */
   readonly timestamp?: number
   readonly key?: Uint8Array | null
   readonly value?: Uint8Array | null
@@ -22,23 +22,23 @@ export interface RecordInput {
 }
 
 export interface BatchOptions {
-  /** Default 0, as in a produce request. */
+  /** Defaults to 0, as in a produce request. */
   readonly baseOffset?: number
-  /** Default -1: the leader fills it in. */
+  /** Defaults to -1; the leader fills it in. */
   readonly partitionLeaderEpoch?: number
   readonly codec?: RecordBatch.Codec
-  /** Needed when `codec` is not NONE. */
+  /** Required if `codec` is not NONE. */
   readonly compress?: Compressor
   readonly producerId?: number
   readonly producerEpoch?: number
   readonly baseSequence?: number
   readonly transactional?: boolean
   readonly control?: boolean
-  /** Gives the whole batch this time and sets the log-append-time flag. */
+  /** Sets this timestamp for the whole batch, along with the log-append-time flag. */
   readonly logAppendTime?: number
-  /** Sets the delete-horizon flag; the time itself then stands in baseTimestamp, so it must be given to the constructor. */
+  /** Sets the delete-horizon flag. The horizon itself is stored in baseTimestamp, so pass it to the constructor. */
   readonly deleteHorizon?: boolean
-  /** For compaction: the batch keeps its old last offset although its last records are gone. */
+  /** For compaction: the batch keeps its original last offset even if its last records were removed. */
   readonly lastOffset?: number
 }
 
@@ -53,7 +53,9 @@ export class BatchBuilder {
   private baseTimestamp: number | undefined
   private maxTimestamp = RecordBatch.NO_TIMESTAMP
 
-  /** `baseTimestamp` other than the first record's is only of use for a delete horizon or for compaction. */
+  /**
+   * `baseTimestamp` defaults to the first record's timestamp. Only compaction and delete horizons need another value.
+   */
   constructor(baseTimestamp?: number) {
     this.baseTimestamp = baseTimestamp
   }
@@ -62,7 +64,7 @@ export class BatchBuilder {
     return this.recordsCount
   }
 
-  /** Of the batch if it were finished now without compression. */
+  /** The current uncompressed size of the batch. */
   get sizeInBytes(): number {
     return this.pos
   }
@@ -75,12 +77,12 @@ export class BatchBuilder {
     this.maxTimestamp = RecordBatch.NO_TIMESTAMP
   }
 
-  /** Appends with the next offset. Key, value and headers are copied. */
+  /** Appends a record with the next offset. The key, value and headers are copied. */
   append(record: RecordInput): void {
     this.appendAt(this.lastOffsetDelta + 1, record)
   }
 
-  /** Appends at `offsetDelta` from the batch's base offset: compaction leaves gaps. */
+  /** Appends a record at `offsetDelta` from the base offset. Compaction uses this to leave gaps. */
   appendAt(offsetDelta: number, record: RecordInput): void {
     const key = record.key ?? null
     const value = record.value ?? null
@@ -98,7 +100,7 @@ export class BatchBuilder {
       pos = writeField(bytes, pos, headerKeys[i]!)
       pos = writeField(bytes, pos, headers[i]!.value)
     }
-    assert(pos === this.pos, "a record is as long as its length field says")
+    assert(pos === this.pos, "a record's size must match its length field")
   }
 
   /** Appends a record of another batch with the next offset, without decoding it. `content` is from `RecordReader.content`. */
@@ -107,9 +109,9 @@ export class BatchBuilder {
     this.bytes.set(content, pos)
   }
 
-  /** Adds a record, and returns the position at which the caller must write its `contentBytes`. */
+  /** Starts a record and returns the position at which the caller must write its `contentBytes`. */
   private begin(offsetDelta: number, timestamp: number, contentBytes: number): number {
-    assert(offsetDelta > this.lastOffsetDelta && offsetDelta <= 0x7fff_ffff, "record offsets rise within a batch")
+    assert(offsetDelta > this.lastOffsetDelta && offsetDelta <= 0x7fff_ffff, "record offsets must increase within a batch")
     this.baseTimestamp ??= timestamp
     const timestampDelta = timestamp - this.baseTimestamp
     const length = 1 + varlongSize(timestampDelta) + varintSize(offsetDelta) + contentBytes
@@ -126,7 +128,7 @@ export class BatchBuilder {
     return writeVarint(bytes, pos, offsetDelta)
   }
 
-  /** A fresh array with the whole batch; the builder keeps its records until `reset`. */
+  /** Returns the whole batch in a new array. The builder keeps its records until `reset`. */
   finish(options: BatchOptions = {}): Uint8Array {
     const codec = options.codec ?? RecordBatch.Codec.NONE
     let records: Uint8Array = this.bytes.subarray(RecordBatch.RECORDS_AT, this.pos)
@@ -144,8 +146,8 @@ export class BatchBuilder {
   private writeHeader(batch: Uint8Array, codec: number, options: BatchOptions): void {
     const baseOffset = options.baseOffset ?? 0
     const lastOffsetDelta = options.lastOffset === undefined ? this.lastOffsetDelta : options.lastOffset - baseOffset
-    assert(lastOffsetDelta >= this.lastOffsetDelta && lastOffsetDelta >= 0, "a batch ends at or after its last record")
-    assert(options.control !== true || codec === RecordBatch.Codec.NONE, "control batches are not compressed")
+    assert(lastOffsetDelta >= this.lastOffsetDelta && lastOffsetDelta >= 0, "a batch must end at or after its last record")
+    assert(options.control !== true || codec === RecordBatch.Codec.NONE, "a control batch must not be compressed")
     const attributes =
       codec |
       (options.logAppendTime === undefined ? 0 : RecordBatch.LOG_APPEND_TIME_FLAG) |
@@ -178,7 +180,7 @@ export class BatchBuilder {
   }
 }
 
-/** One batch of `records` with consecutive offsets. */
+/** Builds one batch of `records` with consecutive offsets. */
 export function buildBatch(records: ReadonlyArray<RecordInput>, options: BatchOptions = {}): Uint8Array {
   const builder = new BatchBuilder()
   for (const record of records) builder.append(record)

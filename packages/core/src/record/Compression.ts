@@ -1,17 +1,17 @@
 /**
- * The port through which pure code reaches the codecs; `server/io/Compression.ts` is the implementation.
+ * The interface through which pure code uses the compression codecs. `server/io/Compression.ts` implements it.
  *
- * Both directions answer by value: compressed bytes come from clients, so that they are broken or blow up to gigabytes is
- * an expected outcome.
+ * Failures are returned as values, not thrown. Compressed data comes from clients, so corrupt input and decompression
+ * bombs are expected.
  */
 import type { Codec } from "./RecordBatch.ts"
 
-/** Why bytes could not be decompressed. */
+/** The reason why data could not be decompressed. */
 export class CompressionFault {
   readonly _tag = "CompressionFault"
-  /** `corrupt`: not what the codec writes. `tooLarge`: more than the allowed bytes would come out. */
+  /** `corrupt`: the data is invalid for the codec. `tooLarge`: the output would exceed the size limit. */
   readonly kind: "corrupt" | "tooLarge"
-  /** A sentence. */
+  /** A complete sentence for the client. */
   readonly message: string
 
   constructor(kind: "corrupt" | "tooLarge", message: string) {
@@ -20,8 +20,11 @@ export class CompressionFault {
   }
 }
 
-/** Returns fresh bytes (or, for `Codec.NONE`, the same), never more than `bytesMax`. Never throws. */
+/** Decompresses into a new array of at most `bytesMax` bytes, or returns the input for `Codec.NONE`. Never throws. */
 export type Decompressor = (codec: Codec, bytes: Uint8Array, bytesMax: number) => Uint8Array | CompressionFault
 
-/** Returns fresh bytes (or, for `Codec.NONE`, the same). `level` as in `compression.<codec>.level`; absent: the codec's own. */
+/**
+ * Compresses into a new array, or returns the input for `Codec.NONE`. `level` is as in `compression.<codec>.level` and
+ * defaults to the codec's default.
+ */
 export type Compressor = (codec: Codec, bytes: Uint8Array, level?: number) => Uint8Array

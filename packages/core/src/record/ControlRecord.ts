@@ -1,11 +1,11 @@
 /**
  * Control batches: the markers that end a transaction in a partition's log.
  *
- * A control batch holds one record whose key says what it is; consumers skip it but its offset counts.
+ * A control batch holds one record, whose key gives its type. Consumers skip it, but it uses up an offset.
  * ```
  * key = version int16, type int16          end-of-transaction value = version int16, coordinatorEpoch int32
  * ```
- * The other types belong to Kafka's metadata quorum and are only named here.
+ * Types other than ABORT and COMMIT belong to Kafka's metadata quorum and are not used here.
  */
 import { readInt16, readInt32, writeInt16, writeInt32 } from "../base/Bytes.ts"
 import { buildBatch } from "./BatchBuilder.ts"
@@ -31,11 +31,11 @@ export interface TransactionMarker {
   readonly producerEpoch: number
   readonly committed: boolean
   readonly coordinatorEpoch: number
-  /** Milliseconds. */
+  /** In milliseconds. */
   readonly timestamp: number
 }
 
-/** Key and value of a marker. */
+/** Encodes the key and value of a marker. */
 export function markerRecord(committed: boolean, coordinatorEpoch: number): { key: Uint8Array; value: Uint8Array } {
   const key = new Uint8Array(KEY_BYTES)
   writeInt16(key, 2, committed ? ControlType.COMMIT : ControlType.ABORT)
@@ -44,7 +44,7 @@ export function markerRecord(committed: boolean, coordinatorEpoch: number): { ke
   return { key, value }
 }
 
-/** A whole batch of one marker, at base offset 0 until the partition gives it its place. */
+/** Builds a batch with one marker. Its base offset is 0 until the partition assigns one. */
 export function buildMarkerBatch(marker: TransactionMarker, partitionLeaderEpoch = -1): Uint8Array {
   const record = markerRecord(marker.committed, marker.coordinatorEpoch)
   return buildBatch([{ ...record, timestamp: marker.timestamp }], {
@@ -56,12 +56,12 @@ export function buildMarkerBatch(marker: TransactionMarker, partitionLeaderEpoch
   })
 }
 
-/** The type in a control record's key; undefined when the key is too short. Unknown (newer) types are passed on. */
+/** Returns the type in a control record's key, including unknown types. Returns undefined if the key is too short. */
 export function controlType(key: Uint8Array | null): number | undefined {
   return key === null || key.length < KEY_BYTES ? undefined : readInt16(key, 2)
 }
 
-/** What key and value of a control record say; undefined when they are not a well-formed end of a transaction. */
+/** Decodes the key and value of a control record. Returns undefined if they are not a valid transaction marker. */
 export function decodeMarker(
   key: Uint8Array | null,
   value: Uint8Array | null
@@ -73,7 +73,9 @@ export function decodeMarker(
   return { committed: type === ControlType.COMMIT, coordinatorEpoch: readInt32(value, 2) }
 }
 
-/** The marker in the control batch at `bytes[pos]`; undefined when it is not a well-formed end of a transaction. */
+/**
+ * Reads the marker from the control batch at `bytes[pos]`. Returns undefined if it is not a valid transaction marker.
+ */
 export function readMarker(bytes: Uint8Array, pos: number): TransactionMarker | undefined {
   if (!RecordBatch.isControl(bytes, pos) || RecordBatch.codecId(bytes, pos) !== RecordBatch.Codec.NONE) return undefined
   const end = pos + RecordBatch.sizeInBytes(bytes, pos)

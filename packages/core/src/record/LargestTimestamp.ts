@@ -1,6 +1,6 @@
 /**
- * The largest time of a batch's records, whatever its header says: for batches that were stored before headers were put right
- * (`Acceptance.ts`), whose `maxTimestamp` may be -1 or that of some records only.
+ * Computes a batch's largest timestamp from its records instead of its header. This is needed for batches stored before
+ * the broker corrected headers (`Acceptance.ts`), whose `maxTimestamp` may be -1 or cover only some records.
  */
 import { CompressionFault, type Decompressor } from "./Compression.ts"
 import * as RecordBatch from "./RecordBatch.ts"
@@ -9,8 +9,8 @@ import { RecordScan } from "./RecordScan.ts"
 const scan = new RecordScan()
 
 /**
- * -1: no record has a time. Of records that cannot be read, and of compressed ones without `decompress`, the header's word is
- * all there is.
+ * Returns the largest timestamp, or -1 if no record has one. Falls back to the header if the records are unreadable, or
+ * if they are compressed and `decompress` is undefined.
  */
 export function largestTimestamp(
   bytes: Uint8Array,

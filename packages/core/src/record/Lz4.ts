@@ -1,12 +1,14 @@
 /**
- * LZ4 in its frame format, as Kafka's clients write and read it.
+ * The LZ4 frame format, as Kafka's clients read and write it.
  *
- * Decoding accepts everything of frame version 1: independent and linked blocks, stored blocks, content size, block and
- * content checksums (verified). A dictionary is refused, Kafka has no way to name one. Encoding writes what the Java client
- * writes, because Java reads nothing else: independent blocks of 64 KiB, no checksums but the header's.
+ * The decoder supports all of frame version 1: independent and linked blocks, stored blocks, content size, and block
+ * and content checksums, which it verifies. It rejects dictionaries, because Kafka has no way to specify one. The
+ * encoder writes the same format as the Java client, which reads no other: independent 64 KiB blocks, with only the
+ * header checksum.
  *
- * Two passes: the first checks every length, offset and checksum and adds up the size, so that the second copies without a
- * check into an array of just that size, and a bomb is refused before a byte is allocated for it.
+ * Decoding takes two passes. The first validates every length, offset and checksum and computes the output size. The
+ * second copies into an array of exactly that size, without checks. So a decompression bomb is rejected before any
+ * output is allocated.
  *
  * ```
  * frame = 04 22 4d 18, FLG, BD, [content size u64], [dictionary u32], header checksum u8, block…, 0 u32, [checksum u32]
@@ -39,7 +41,7 @@ interface Block {
 interface Frame {
   readonly blocks: ReadonlyArray<Block>
   readonly bytes: number
-  /** Undefined: the frame has none. */
+  /** The content checksum, or undefined if the frame has none. */
   readonly checksum: number | undefined
 }
 
@@ -60,9 +62,9 @@ export function lz4Decompress(bytes: Uint8Array, bytesMax: number): Uint8Array |
   return output
 }
 
-/** First pass: everything that can be wrong with the frame, except the content checksum. */
+/** First pass: validates everything in the frame except the content checksum. */
 function measureFrame(bytes: Uint8Array, bytesMax: number): Frame | CompressionFault {
-  if (bytes.length < 7 || word(bytes, 0) !== FRAME_MAGIC) return corrupt("it does not begin with a frame header")
+  if (bytes.length < 7 || word(bytes, 0) !== FRAME_MAGIC) return corrupt("it does not start with a frame header")
   const flags = bytes[4]!
   const blockSize = bytes[5]!
   if ((flags & 0xc0) !== FRAME_VERSION || (flags & FLAG_RESERVED) !== 0) return corrupt("the frame version is unknown")
@@ -105,12 +107,15 @@ function measureFrame(bytes: Uint8Array, bytesMax: number): Frame | CompressionF
     checksum = word(bytes, pos)
     pos += 4
   }
-  if (pos !== bytes.length) return corrupt("bytes follow the frame")
-  if (announced !== undefined && announced !== size) return corrupt("it does not have its announced size")
+  if (pos !== bytes.length) return corrupt("there are extra bytes after the frame")
+  if (announced !== undefined && announced !== size) return corrupt("its content does not match the declared size")
   return { blocks, bytes: size, checksum }
 }
 
-/** Size of the block's content, or -1 when malformed. `before` bytes of earlier blocks may be referred to. */
+/**
+ * Returns the block's decompressed size, or -1 if it is malformed. Matches may refer back to `before` bytes of earlier
+ * blocks.
+ */
 function measureBlock(bytes: Uint8Array, start: number, end: number, before: number): number {
   let pos = start
   let size = 0
@@ -143,11 +148,11 @@ function measureBlock(bytes: Uint8Array, start: number, end: number, before: num
     }
     size += match + MATCH_BYTES_MIN
   }
-  // A block ends with literals, so that an empty one or one that ends with a match was cut off.
+  // A block must end with literals, so a block that is empty or ends with a match is truncated.
   return -1
 }
 
-/** Second pass over a block that `measureBlock` has accepted; returns the position after its content. */
+/** Second pass: decompresses a block that `measureBlock` has accepted. Returns the output position after it. */
 function expandBlock(bytes: Uint8Array, start: number, end: number, output: Uint8Array, at: number): number {
   let pos = start
   for (;;) {
@@ -206,17 +211,21 @@ export function lz4Compress(bytes: Uint8Array): Uint8Array {
       at += 4 + end - start
     }
   }
-  // Written, not assumed: a block that was stored in the end has left its longer compressed form behind it.
+  // Write the end mark explicitly: if the last block was stored uncompressed, its longer compressed form is still in
+  // the buffer.
   setWord(output, at, 0)
   return output.slice(0, at + 4)
 }
 
 const HASH_BITS = 13
-/** The format ends every block with five literals, and begins no match in the last twelve bytes. */
+/** The format requires every block to end with five literals, and no match to start in the last twelve bytes. */
 const LAST_LITERALS = 5
 const MATCH_START_MARGIN = 12
 
-/** Greedy, one candidate a hash; returns the position after the block. Incompressible stretches are stepped over faster. */
+/**
+ * Compresses one block greedily, with one candidate per hash, and skips faster through incompressible data. Returns the
+ * output position after the block.
+ */
 function compressBlock(
   bytes: Uint8Array,
   start: number,
@@ -235,7 +244,7 @@ function compressBlock(
     const hash = Math.imul(next, 0x9e37_79b1) >>> (32 - HASH_BITS)
     const candidate = places[hash]!
     places[hash] = pos
-    // A block is as large as the window, so that every earlier place in it is in reach.
+    // A block is no larger than the window, so every earlier position in it is within reach.
     if (candidate < 0 || word(bytes, candidate) !== next) {
       pos += misses++ >> 6
       continue
@@ -299,9 +308,9 @@ function setWord(bytes: Uint8Array, pos: number, value: number): void {
 }
 
 function corrupt(what: string): CompressionFault {
-  return new CompressionFault("corrupt", `The LZ4 frame is broken: ${what}.`)
+  return new CompressionFault("corrupt", `The LZ4 frame is corrupt: ${what}.`)
 }
 
 function tooLarge(bytesMax: number): CompressionFault {
-  return new CompressionFault("tooLarge", `The LZ4 frame holds more than the allowed ${bytesMax} bytes.`)
+  return new CompressionFault("tooLarge", `The LZ4 frame decompresses to more than the limit of ${bytesMax} bytes.`)
 }

@@ -1,12 +1,13 @@
 /**
- * In which partition Kafka's Java clients put a record with a key: the positive part of a murmur2 hash, modulo the partitions.
- * Whoever writes beside them must agree, or the records of one key lie in two places.
+ * The partitioner that Kafka's Java clients use for keyed records: a murmur2 hash without its sign bit, modulo the
+ * partition count. Other producers must use the same function, or records with the same key end up in different
+ * partitions.
  */
 const SEED = 0x9747b28c | 0
 const M = 0x5bd1e995 | 0
 const R = 24
 
-/** As a signed integer of 32 bits. */
+/** Returns the hash as a signed 32-bit integer. */
 export const murmur2 = (key: Uint8Array): number => {
   const { length } = key
   let hash = SEED ^ length

@@ -1,10 +1,10 @@
 /**
- * Header of a record batch, format 2: read and patched in place.
+ * Reads and patches the header of a record batch (format 2) in place.
  *
- * Functions over (bytes, position of the batch); nothing is allocated, lengths are the caller's business (`Validation.ts`
- * for bytes from outside). Records are never looked at here (`Records.ts`), batches are built by `BatchBuilder.ts`.
+ * The functions take the bytes and the position of the batch, and allocate nothing. The caller must check lengths;
+ * `Validation.ts` does so for external input. `Records.ts` reads the records, and `BatchBuilder.ts` builds batches.
  *
- * Layout, big endian:
+ * Layout, big-endian:
  * ```
  *  0 baseOffset int64            23 lastOffsetDelta int32     51 producerEpoch int16
  *  8 batchLength int32           27 baseTimestamp int64       53 baseSequence int32
@@ -13,8 +13,9 @@
  * 17 crc uint32                  attributes: 0-2 codec, 3 log append time, 4 transactional, 5 control, 6 delete horizon
  * 21 attributes int16
  * ```
- * `batchLength` counts what follows it. The CRC-32C covers byte 21 to the end, so `baseOffset` and `partitionLeaderEpoch`
- * can be set by the broker without touching it; every other setter leaves the CRC stale until `updateCrc`.
+ * `batchLength` counts the bytes that follow it. The CRC-32C covers byte 21 to the end, so the broker can set
+ * `baseOffset` and `partitionLeaderEpoch` without recomputing it. Any other change leaves the CRC stale until
+ * `updateCrc` is called.
  */
 import {
   readInt8,
@@ -30,9 +31,9 @@ import { crc32c } from "../base/Crc32c.ts"
 
 export const MAGIC = 2
 export const HEADER_BYTES = 61
-/** baseOffset and batchLength: the part that `batchLength` does not count. */
+/** The size of baseOffset and batchLength, which `batchLength` does not count. */
 export const LOG_OVERHEAD = 12
-/** Where the CRC begins. */
+/** The first byte that the CRC covers. */
 export const CRC_START = 21
 
 export const BASE_OFFSET_AT = 0
@@ -80,7 +81,7 @@ export function batchLength(bytes: Uint8Array, pos: number): number {
   return readInt32(bytes, pos + BATCH_LENGTH_AT)
 }
 
-/** Of the whole batch, header included. */
+/** Returns the size of the whole batch, including its header. */
 export function sizeInBytes(bytes: Uint8Array, pos: number): number {
   return LOG_OVERHEAD + readInt32(bytes, pos + BATCH_LENGTH_AT)
 }
@@ -93,7 +94,7 @@ export function magic(bytes: Uint8Array, pos: number): number {
   return readInt8(bytes, pos + MAGIC_AT)
 }
 
-/** As stored, unsigned. */
+/** Returns the stored CRC as an unsigned number. */
 export function crc(bytes: Uint8Array, pos: number): number {
   return readUint32(bytes, pos + CRC_AT)
 }
@@ -102,7 +103,7 @@ export function attributes(bytes: Uint8Array, pos: number): number {
   return readInt16(bytes, pos + ATTRIBUTES_AT)
 }
 
-/** 0-7; `isCodec` tells whether it is one we know. */
+/** Returns the codec id (0-7). Use `isCodec` to check that it is a known codec. */
 export function codecId(bytes: Uint8Array, pos: number): number {
   return bytes[pos + ATTRIBUTES_AT + 1]! & CODEC_MASK
 }
@@ -119,7 +120,7 @@ export function isControl(bytes: Uint8Array, pos: number): boolean {
   return (bytes[pos + ATTRIBUTES_AT + 1]! & CONTROL_FLAG) !== 0
 }
 
-/** When set, `baseTimestamp` is the time from which a compacted tombstone or marker may be removed. */
+/** Whether `baseTimestamp` holds the time after which compaction can remove the batch's tombstones or marker. */
 export function hasDeleteHorizon(bytes: Uint8Array, pos: number): boolean {
   return (bytes[pos + ATTRIBUTES_AT + 1]! & DELETE_HORIZON_FLAG) !== 0
 }
@@ -128,12 +129,12 @@ export function lastOffsetDelta(bytes: Uint8Array, pos: number): number {
   return readInt32(bytes, pos + LAST_OFFSET_DELTA_AT)
 }
 
-/** Inclusive. */
+/** Returns the last offset in the batch (inclusive). */
 export function lastOffset(bytes: Uint8Array, pos: number): number {
   return baseOffset(bytes, pos) + lastOffsetDelta(bytes, pos)
 }
 
-/** Exclusive: the offset after the batch, also when compaction took its last records. */
+/** Returns the offset after the batch. It is unchanged if compaction removed the last records. */
 export function endOffset(bytes: Uint8Array, pos: number): number {
   return lastOffset(bytes, pos) + 1
 }
@@ -158,13 +159,13 @@ export function baseSequence(bytes: Uint8Array, pos: number): number {
   return readInt32(bytes, pos + BASE_SEQUENCE_AT)
 }
 
-/** Sequence numbers run from 0 to 2^31 - 1 and then begin again at 0. */
+/** Adds to a sequence number, wrapping from 2^31 - 1 to 0. */
 export function incrementSequence(sequence: number, by: number): number {
   const next = sequence + by
   return next > 0x7fff_ffff ? next - 0x8000_0000 : next
 }
 
-/** Inclusive; -1 for a batch without sequence. */
+/** Returns the last sequence number (inclusive), or -1 if the batch has no sequence. */
 export function lastSequence(bytes: Uint8Array, pos: number): number {
   const base = baseSequence(bytes, pos)
   return base === NO_SEQUENCE ? NO_SEQUENCE : incrementSequence(base, lastOffsetDelta(bytes, pos))
@@ -174,17 +175,17 @@ export function recordsCount(bytes: Uint8Array, pos: number): number {
   return readInt32(bytes, pos + RECORDS_COUNT_AT)
 }
 
-/** Outside the CRC. */
+/** Sets the base offset, which the CRC does not cover. */
 export function setBaseOffset(bytes: Uint8Array, pos: number, offset: number): void {
   writeInt64(bytes, pos + BASE_OFFSET_AT, offset)
 }
 
-/** Outside the CRC. */
+/** Sets the leader epoch, which the CRC does not cover. */
 export function setPartitionLeaderEpoch(bytes: Uint8Array, pos: number, leaderEpoch: number): void {
   writeInt32(bytes, pos + PARTITION_LEADER_EPOCH_AT, leaderEpoch)
 }
 
-/** Sets the time of a batch in a topic with `message.timestamp.type=LogAppendTime`, and its new CRC. */
+/** Sets the batch's timestamp for a topic with `message.timestamp.type=LogAppendTime`, and updates the CRC. */
 export function setLogAppendTime(bytes: Uint8Array, pos: number, timestamp: number): void {
   writeInt16(bytes, pos + ATTRIBUTES_AT, attributes(bytes, pos) | LOG_APPEND_TIME_FLAG)
   writeInt64(bytes, pos + MAX_TIMESTAMP_AT, timestamp)
@@ -199,7 +200,7 @@ export function computeCrc(bytes: Uint8Array, pos: number): number {
   return crc32c(bytes, pos + CRC_START, pos + sizeInBytes(bytes, pos))
 }
 
-/** Whether the stored CRC is that of the bytes. False, never an error, when the batch does not lie whole in `bytes`. */
+/** Whether the stored CRC matches the bytes. Returns false instead of throwing if the batch is incomplete. */
 export function verifyCrc(bytes: Uint8Array, pos: number): boolean {
   const end = pos + sizeInBytes(bytes, pos)
   return end >= pos + HEADER_BYTES && end <= bytes.length && crc32c(bytes, pos + CRC_START, end) === crc(bytes, pos)

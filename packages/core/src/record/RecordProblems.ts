@@ -1,17 +1,20 @@
 /**
- * Why the records of a batch are refused: the slow walk behind `Validation.ts`, for the few that are.
+ * Explains why the records of a batch are rejected. This is the slow path of `Validation.ts`, used only if the fast
+ * scan finds a problem.
  *
- * Names each record that breaks a rule, up to a bound, in Kafka's words where clients look at them.
+ * It lists each invalid record, up to a limit, and uses Kafka's wording for messages that clients inspect.
  */
 import { ErrorCode } from "../model/ErrorCode.ts"
 import * as RecordBatch from "./RecordBatch.ts"
 import { RecordReader } from "./Records.ts"
 import type { BatchRules, RecordError, Rejection } from "./Validation.ts"
 
-/** More broken records than this are not listed one by one. */
+/** The maximum number of invalid records that are listed individually. */
 export const RECORD_ERRORS_MAX = 1000
 
-/** The records `records[start, end)` of the header at `header[pos]`; NONE when nothing is wrong with them. */
+/**
+ * Checks the records in `records[start, end)`, whose batch header is at `header[pos]`. Returns NONE if they are valid.
+ */
 export function explainRecords(
   header: Uint8Array,
   pos: number,
@@ -34,7 +37,7 @@ export function explainRecords(
     if (errors.length < RECORD_ERRORS_MAX) errors.push({ batchIndex: reader.index, message: problem.message })
   }
   if (reader.malformed) {
-    if (rejection !== undefined) rejection.message = `The records do not parse: ${reader.problem}.`
+    if (rejection !== undefined) rejection.message = `The records cannot be parsed: ${reader.problem}.`
     return ErrorCode.INVALID_RECORD
   }
   if (failed === 0) return ErrorCode.NONE

@@ -1,9 +1,10 @@
 /**
- * One quick pass over the records of a batch: do they parse, and what do they say that the header only claims?
+ * A fast single pass over the records of a batch. It checks that they parse and computes the values that the header
+ * only claims.
  *
- * Every produced batch goes through here, so nothing is allocated: the answer is left in the fields of a `RecordScan` that
- * its owner uses again, and only varints are read; keys and values are stepped over. Why something is wrong is not told:
- * the slow `RecordReader` finds that out for the few that are refused. Both accept the same bytes.
+ * Every produced batch is scanned, so the scan allocates nothing: it stores its results in a reusable `RecordScan`,
+ * reads only varints, and skips keys and values. It does not report why records are invalid; the slower `RecordReader`
+ * determines that for the few rejected batches. Both accept exactly the same input.
  */
 import { EMPTY_BYTES } from "../base/Bytes.ts"
 import { readUnsignedVarint, readVarint, readVarlong } from "../base/Varint.ts"
@@ -11,20 +12,20 @@ import { readUnsignedVarint, readVarint, readVarlong } from "../base/Varint.ts"
 /** -1 in zigzag form. */
 const NULL = 1
 
-/** What the last successful `scan` found. */
+/** A reusable scanner. Its fields hold the results of the last successful `scan`. */
 export class RecordScan {
-  /** Of all records, relative to the batch's base timestamp. */
+  /** The range of the record timestamps, relative to the batch's base timestamp. */
   timestampDeltaMin = 0
   timestampDeltaMax = 0
-  /** The records have the offsets 0 … n-1 inside their batch. */
+  /** Whether the offset deltas are 0 … n-1. */
   inOrder = true
   recordsWithoutKey = 0
-  /** The bits that any record has set in its attributes: none has a meaning in batches of magic 2. */
+  /** The bitwise OR of all record attributes. No bit has a meaning in magic 2. */
   attributes = 0
 
   private readonly cursor: { bytes: Uint8Array; pos: number; end: number } = { bytes: EMPTY_BYTES, pos: 0, end: 0 }
 
-  /** Whether `bytes[start, end)` is exactly `count` records. Otherwise the fields mean nothing. */
+  /** Returns whether `bytes[start, end)` holds exactly `count` records. If not, the fields are invalid. */
   scan(bytes: Uint8Array, start: number, end: number, count: number): boolean {
     const { cursor } = this
     cursor.bytes = bytes
@@ -36,14 +37,14 @@ export class RecordScan {
     let attributes = 0
     let pos = start
     for (let i = 0; i < count; i++) {
-      // Fields have one or two bytes as a rule, and those are read here: a call for each would double the price.
+      // Most fields are one or two bytes and are decoded inline, because a call per field would double the cost.
       let byte = bytes[pos++]!
       if (byte > 0x7f) {
         const next = bytes[pos++]!
         byte = next < 0x80 ? (byte & 0x7f) | (next << 7) : this.longer(pos - 2)
         if (next > 0x7f) pos = cursor.pos
       }
-      // Twice the length; an odd one is negative.
+      // In zigzag form, the value is twice the length, and odd values are negative.
       const recordEnd = pos + (byte >>> 1)
       if ((byte & 1) !== 0 || recordEnd > end || recordEnd <= pos) return false
       attributes |= bytes[pos++]!
@@ -96,8 +97,8 @@ export class RecordScan {
   }
 
   /**
-   * A varint of any size, still in zigzag form. Malformed: 0, with a position beyond every end, which the next comparison
-   * catches.
+   * Reads a varint of any size, leaving it in zigzag form. If it is malformed, returns 0 and moves the cursor past any
+   * possible end, so the next bounds check fails.
    */
   private longer(pos: number): number {
     this.cursor.pos = pos
@@ -115,7 +116,10 @@ export class RecordScan {
     return 0
   }
 
-  /** Where the headers end that begin with their count at `pos`; -1 when they do not lie below `end`. */
+  /**
+   * Skips the headers, starting with their count at `pos`. Returns the position after them, or -1 if they are malformed
+   * or pass `end`.
+   */
   private afterHeaders(pos: number, end: number): number {
     const { cursor } = this
     cursor.pos = pos

@@ -1,12 +1,12 @@
 /**
- * Lazy reading of the records inside a batch.
+ * A lazy reader for the records in a batch.
  *
- * A `RecordReader` moves from record to record in place: `next()` parses one, the fields then describe it until the
- * following `next()`. Keys, values and headers are views into the batch (or into the decompressed bytes) and are made only
- * when asked for. Bytes come from clients or disks: a record that does not parse ends the reading with `malformed` set,
- * nothing throws.
+ * A `RecordReader` iterates in place: `next()` parses one record, and the fields describe it until the following call.
+ * Keys, values and headers are views of the batch (or of the decompressed bytes), created only on request. The bytes
+ * come from clients or from disk, so the reader never throws: if a record does not parse, it stops and sets
+ * `malformed`.
  *
- * It deliberately checks shape only: offsets in order, keys present, times in range are rules of `Validation.ts`.
+ * It checks only the structure. Offset order, required keys and timestamp ranges are checked in `Validation.ts`.
  *
  * ```
  * record = length varint, attributes int8, timestampDelta varlong, offsetDelta varint, key, value, headers
@@ -23,12 +23,15 @@ const BYTE_ORDER_MARK_START = 0xef
 
 export interface RecordHeader {
   readonly key: string
-  /** The exact bytes of the name. A reader sets them only if `key` may not encode to them: invalid UTF-8, or a byte order mark. */
+  /**
+   * The exact bytes of the key. The reader sets them only if `key` might not encode back to them, because of invalid
+   * UTF-8 or a byte order mark.
+   */
   readonly keyBytes?: Uint8Array
   readonly value: Uint8Array | null
 }
 
-/** One record with everything taken out, for cold paths and tests. */
+/** A fully decoded record, for cold paths and tests. */
 export interface ReadRecord {
   readonly offset: number
   readonly timestamp: number
@@ -38,40 +41,40 @@ export interface ReadRecord {
 }
 
 export class RecordReader {
-  /** Position of the current record among the batch's, from 0; -1 before the first `next()`. */
+  /** The zero-based index of the current record, or -1 before the first `next()`. */
   index = -1
   attributes = 0
   offsetDelta = 0
   offset = 0
-  /** That of the batch when it has log append time. */
+  /** The record's timestamp, or the batch's if it uses log append time. */
   timestamp = 0
   keyStart = 0
-  /** -1: null key. */
+  /** -1 for a null key. */
   keyLength = -1
   valueStart = 0
-  /** -1: null value. */
+  /** -1 for a null value. */
   valueLength = -1
   headersCount = 0
-  /** Of the current record, its length field included. */
+  /** The size of the current record, including its length field. */
   sizeInBytes = 0
-  /** Set once the bytes do not parse as the promised number of records, with the reason in `problem`. */
+  /** Whether the bytes failed to parse as the declared number of records. `problem` holds the reason. */
   malformed = false
   problem = ""
 
   readonly bytes: Uint8Array
-  /** Where the records begin in `bytes`. */
+  /** The position of the first record in `bytes`. */
   readonly recordsStart: number
   private readonly count: number
   private readonly baseOffset: number
   private readonly baseTimestamp: number
-  /** NaN: each record has its own time. */
+  /** The batch's log append time, or NaN if each record has its own timestamp. */
   private readonly appendTime: number
   private readonly cursor: VarintCursor
   private contentStart = 0
   private headersStart = 0
   private headersEnd = 0
 
-  /** Reads the records at `bytes[start, end)` that the batch header at `header[pos]` announces. */
+  /** Creates a reader for the records in `bytes[start, end)`, whose batch header is at `header[pos]`. */
   constructor(header: Uint8Array, pos: number, bytes: Uint8Array, start: number, end: number) {
     this.bytes = bytes
     this.recordsStart = start
@@ -82,20 +85,20 @@ export class RecordReader {
     this.appendTime = RecordBatch.isLogAppendTime(header, pos) ? RecordBatch.maxTimestamp(header, pos) : Number.NaN
   }
 
-  /** Moves to the next record; false after the last one or when the bytes are malformed. */
+  /** Advances to the next record. Returns false after the last one, or if the bytes are malformed. */
   next(): boolean {
     if (this.malformed) return false
     const { cursor } = this
     const index = this.index + 1
     if (index >= this.count) {
-      if (cursor.pos !== cursor.end) this.fail(`bytes remain after the ${this.count} records that the header announces`)
+      if (cursor.pos !== cursor.end) this.fail(`there are extra bytes after the ${this.count} records that the header declares`)
       return false
     }
     const start = cursor.pos
     const length = readVarint(cursor)
     const end = cursor.pos + length
-    if (!(length >= 0 && end <= cursor.end)) return this.fail(`record ${index} is longer than the bytes that are left`)
-    if (!this.parse(end)) return this.fail(`record ${index} does not fill its length of ${length} bytes`)
+    if (!(length >= 0 && end <= cursor.end)) return this.fail(`record ${index} is longer than the remaining bytes`)
+    if (!this.parse(end)) return this.fail(`record ${index} does not match its declared length of ${length} bytes`)
     this.index = index
     this.sizeInBytes = end - start
     return true
@@ -119,7 +122,7 @@ export class RecordReader {
     const headersCount = readVarint(cursor)
     if (!(headersCount >= 0 && cursor.pos <= end)) return false
     const headersStart = cursor.pos
-    // A NaN of the two deltas is also caught here: the cursor then stands before them and the sum does not come out.
+    // This usually also catches a malformed delta, which leaves the cursor behind so that the lengths do not add up.
     if (!this.skipHeaders(headersCount, end) || cursor.pos !== end) return false
     if (Number.isNaN(timestampDelta) || Number.isNaN(offsetDelta)) return false
     this.offsetDelta = offsetDelta
@@ -149,17 +152,17 @@ export class RecordReader {
     return true
   }
 
-  /** A view, valid as long as the batch's bytes. */
+  /** Returns the key as a view, which is valid as long as the batch's bytes are. */
   key(): Uint8Array | null {
     return this.keyLength < 0 ? null : this.bytes.subarray(this.keyStart, this.keyStart + this.keyLength)
   }
 
-  /** A view, valid as long as the batch's bytes. */
+  /** Returns the value as a view, which is valid as long as the batch's bytes are. */
   value(): Uint8Array | null {
     return this.valueLength < 0 ? null : this.bytes.subarray(this.valueStart, this.valueStart + this.valueLength)
   }
 
-  /** Key, value and headers as they are encoded. A view, valid as long as the batch's bytes. */
+  /** Returns the encoded key, value and headers as a view, which is valid as long as the batch's bytes are. */
   content(): Uint8Array {
     return this.bytes.subarray(this.contentStart, this.headersEnd)
   }
@@ -213,8 +216,8 @@ export function recordsFill(bytes: Uint8Array, start: number, end: number, count
 }
 
 /**
- * A reader over the records of the batch at `bytes[pos]`, which must lie whole in `bytes` (its CRC may be unchecked).
- * Compressed records are decompressed at once, to `decompressedBytesMax` at most.
+ * Opens a reader for the batch at `bytes[pos]`. The batch must be complete, but its CRC need not have been checked.
+ * Compressed records are decompressed immediately, up to `decompressedBytesMax` bytes.
  */
 export function openRecords(
   bytes: Uint8Array,
@@ -232,7 +235,7 @@ export function openRecords(
   return new RecordReader(bytes, pos, records, 0, records.length)
 }
 
-/** All records of one batch as objects; undefined when it is broken. For cold paths and tests. */
+/** Decodes all records of a batch, or returns undefined if it is corrupt. For cold paths and tests. */
 export function readAllRecords(
   bytes: Uint8Array,
   pos: number,

@@ -1,14 +1,15 @@
 /**
- * Snappy, raw and in the framing of the Java library ("xerial").
+ * Snappy compression, both raw and with the framing of the Java library ("xerial").
  *
- * Java clients frame, librdkafka writes raw blocks: decoding accepts both (and frames that were joined), encoding writes the
- * framing with 32 KiB blocks as Java does, which every client reads.
+ * Java clients use the framing, while librdkafka writes raw blocks. The decoder accepts both, as well as concatenated
+ * frames. The encoder writes frames with 32 KiB blocks like Java, which every client can read.
  *
  * ```
  * framed = 82 "SNAPPY" 00, version int32 = 1, compatible version int32 = 1, (length int32, raw)…      big endian
  * raw    = content length varint, element…
- * element, by the two low bits of its tag: 0 literals (length - 1 in 6 bits, or in 1-4 bytes when 60-63), 1 copy (length 4-11,
- *          offset 11 bits), 2 copy (length 1-64, offset u16), 3 copy (length 1-64, offset u32)         little endian
+ * element, by the two low bits of its tag:                                                            little endian
+ *   0 literals (length - 1 in 6 bits, or in 1-4 bytes if 60-63)    1 copy (length 4-11, offset 11 bits)
+ *   2 copy (length 1-64, offset u16)                               3 copy (length 1-64, offset u32)
  * ```
  */
 import { readInt32 } from "../base/Bytes.ts"
@@ -17,7 +18,7 @@ import { CompressionFault } from "./Compression.ts"
 
 const FRAME_HEADER = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0, 0, 0, 0, 1, 0, 0, 0, 1)
 const FRAME_MAGIC_BYTES = 8
-/** What the header's first four bytes look like in the place of a block length. */
+/** The first four bytes of a frame header, read as a block length. They identify a concatenated frame. */
 const FRAME_MAGIC_HEAD = readInt32(FRAME_HEADER, 0)
 const BLOCK_BYTES = 32 * 1024
 const HASH_BITS = 13
@@ -42,7 +43,7 @@ function decompressRaw(bytes: Uint8Array, bytesMax: number): Uint8Array | Compre
 }
 
 function decompressFramed(bytes: Uint8Array, bytesMax: number): Uint8Array | CompressionFault {
-  // First the sum of the blocks' lengths, so that the output is allocated once and within its bound.
+  // Sum the block lengths first, so that the output is checked against the limit and allocated only once.
   const blocks: Array<{ readonly start: number; readonly end: number; readonly length: number }> = []
   let total = 0
   for (let pos = FRAME_HEADER.length; pos < bytes.length; ) {
@@ -72,15 +73,20 @@ function decompressFramed(bytes: Uint8Array, bytesMax: number): Uint8Array | Com
   return output
 }
 
-/** No element makes more than 64 bytes out of 3, so a length beyond that is a lie that must not be allocated. */
+/**
+ * Validates a declared length before it is allocated. An element expands 3 bytes to at most 64, so a much higher ratio
+ * means corrupt data.
+ */
 function lengthFault(length: number, cursor: VarintCursor, bytesMax: number): CompressionFault | undefined {
   if (!(length >= 0) || length > 32 * (cursor.end - cursor.pos)) return corrupt()
   return length <= bytesMax
     ? undefined
-    : new CompressionFault("tooLarge", "The snappy data holds more than the allowed number of bytes.")
+    : new CompressionFault("tooLarge", "The snappy data decompresses to more than the size limit.")
 }
 
-/** Expands the elements `bytes[pos, end)` into exactly `output[start, stop)`; false when they are malformed. */
+/**
+ * Expands the elements in `bytes[pos, end)` to fill exactly `output[start, stop)`. Returns false if they are malformed.
+ */
 function expand(bytes: Uint8Array, pos: number, end: number, output: Uint8Array, start: number, stop: number): boolean {
   let at = start
   while (pos < end) {
@@ -108,7 +114,7 @@ function expand(bytes: Uint8Array, pos: number, end: number, output: Uint8Array,
       length = ((tag >>> 2) & 7) + 4
       offset = ((tag >>> 5) << 8) | bytes[pos++]!
     } else if ((tag & 3) === 2) {
-      // Nearly every copy: read in place, a loop for it takes as long as the copy.
+      // Nearly all copies have this form. Read the offset inline, because a loop would take as long as the copy itself.
       if (pos + 2 > end) return false
       length = (tag >>> 2) + 1
       offset = bytes[pos]! | (bytes[pos + 1]! << 8)
@@ -119,7 +125,7 @@ function expand(bytes: Uint8Array, pos: number, end: number, output: Uint8Array,
       offset = littleEndian(bytes, pos, 4)
       pos += 4
     }
-    // A block refers only to itself.
+    // A copy can refer only to its own block.
     if (offset === 0 || offset > at - start || length > stop - at) return false
     for (let from = at - offset, last = at + length; at < last; ) output[at++] = output[from++]!
   }
@@ -134,7 +140,7 @@ function littleEndian(bytes: Uint8Array, pos: number, count: number): number {
 
 export function snappyCompress(bytes: Uint8Array): Uint8Array {
   const blocksCount = Math.ceil(bytes.length / BLOCK_BYTES)
-  // Per block its length field and the format's own bound: 32 + n + n / 6.
+  // Each block needs its length field plus the format's worst case of 32 + n + n / 6 bytes.
   const output = new Uint8Array(FRAME_HEADER.length + blocksCount * 36 + bytes.length + Math.ceil(bytes.length / 6))
   output.set(FRAME_HEADER)
   const places = new Int32Array(1 << HASH_BITS)
@@ -153,7 +159,7 @@ export function snappyCompress(bytes: Uint8Array): Uint8Array {
   return output.slice(0, at)
 }
 
-/** Greedy, one candidate a hash; returns the position after the block. */
+/** Compresses one block greedily, with one candidate per hash. Returns the output position after the block. */
 function compressBlock(
   bytes: Uint8Array,
   start: number,
@@ -201,7 +207,7 @@ function writeLiterals(bytes: Uint8Array, start: number, end: number, output: Ui
   return at
 }
 
-/** A copy element carries at most 64 bytes; the pieces are cut so that the last one has at least 4. */
+/** Writes a copy as elements of at most 64 bytes, split so that the last element has at least 4. */
 function writeCopy(offset: number, length: number, output: Uint8Array, at: number): number {
   let rest = length
   while (rest >= 68) {
@@ -230,5 +236,5 @@ function word(bytes: Uint8Array, pos: number): number {
 }
 
 function corrupt(): CompressionFault {
-  return new CompressionFault("corrupt", "The snappy data is broken.")
+  return new CompressionFault("corrupt", "The snappy data is corrupt.")
 }

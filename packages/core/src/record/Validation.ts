@@ -1,25 +1,26 @@
 /**
- * What a produced batch must be before it may enter a log: Kafka's rules in Kafka's order.
+ * Validates a produced batch before it is appended to a log, with Kafka's rules in Kafka's order.
  *
- * `validateHeader` looks at the 61 header bytes and the CRC, `validateRecords` at every record (unfolded by the caller, if they
- * were compressed), `validatePlace` at what depends on the log. `validateProduceBatch` is all of them. Each answers with an
- * `ErrorCode`, and the first failed rule decides:
+ * `validateHeader` checks the 61 header bytes and the CRC. `validateRecords` checks every record, which the caller must
+ * decompress first. `validatePlace` checks the rules that depend on the log. Each returns the `ErrorCode` of the first
+ * rule that fails (shown here by number):
  *
- * 1. shape: exactly one batch (87), of magic 2 (87; an impossible magic or size: 2), before Produce 7 a known codec (-1) and not
- *    zstd (76)
- * 2. base offset 0 (87), size (10), CRC (2), a known codec (-1)
- * 3. count > 0 and = lastOffsetDelta + 1, no control batch, a sequence (87) with a producer id, no log append time (32)
- * 4. records that unfold, parse and fill the batch, keys (87), times (32)
- * 5. size against the segment (18), an epoch with a producer id (47)
+ * 1. Shape: exactly one batch (87) with magic 2 (87; 2 for an impossible magic or size).
+ *    Before Produce v7, the codec must be known (-1) and must not be zstd (76).
+ * 2. Base offset 0 (87), size (10), CRC (2), a known codec (-1).
+ * 3. A record count above 0 that equals lastOffsetDelta + 1 (87), not a control batch (87),
+ *    a sequence if there is a producer id (87), no log append time (32).
+ * 4. Records that decompress, parse and fill the batch (87), keys (87), timestamps (32).
+ * 5. A size that fits in a segment (18), an epoch if there is a producer id (47).
  *
- * Compared with Kafka 4.3.1 on 60 malformed batches. On purpose different: undecodable compressed bytes are 87, with a
- * sentence (Kafka: -1), a negative epoch of a producer that is not known yet is 47 as that of a known one (Kafka: -1), and a
- * producer's log-append-time bit is always 32 (Kafka clears it on a create-time topic).
+ * The results were compared with Kafka 4.3.1 on 60 malformed batches. Three differences are intentional:
+ * - Data that cannot be decompressed gets 87 and a message (Kafka: -1).
+ * - A negative epoch gets 47 for an unknown producer too, not only for a known one (Kafka: -1).
+ * - The log-append-time bit from a producer always gets 32 (Kafka clears it on a CreateTime topic).
  *
- * It deliberately knows nothing of sequences in order, producer epochs and transactions: that is the producer state's.
- * Bytes stay the caller's and unchanged: what a header claims wrongly and harmlessly is put right by `Acceptance.ts`. Kafka
- * accepts a cut-off piece of a further batch behind the first and drops it: append exactly `sizeInBytes` bytes, not the whole
- * field.
+ * Sequence order, producer epochs and transactions are checked by the producer state, not here. The caller's bytes are
+ * never modified; `Acceptance.ts` corrects harmless header errors. Kafka accepts and drops a truncated second batch
+ * after the first, so the caller must append exactly `sizeInBytes` bytes, not the whole field.
  */
 import { readInt8, readInt32 } from "../base/Bytes.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
@@ -29,21 +30,21 @@ import { explainRecords } from "./RecordProblems.ts"
 import { RecordScan } from "./RecordScan.ts"
 
 export interface BatchRules {
-  /** Of the Produce request. */
+  /** The version of the Produce request. */
   readonly apiVersion: number
   readonly maxMessageBytes: number
-  /** Absent: no limit. */
+  /** If absent, there is no limit. */
   readonly segmentBytes?: number
-  /** Milliseconds. */
+  /** The current time in milliseconds. */
   readonly now: number
   readonly timestampType: "CreateTime" | "LogAppendTime"
   readonly timestampBeforeMaxMs: number
   readonly timestampAfterMaxMs: number
-  /** `cleanup.policy` contains `compact`. */
+  /** Whether `cleanup.policy` includes `compact`. */
   readonly compacted: boolean
 }
 
-/** How compressed records are looked into. */
+/** The decompressor and its output limit. */
 export interface Unfolding {
   readonly decompress: Decompressor
   readonly decompressedBytesMax: number
@@ -55,9 +56,12 @@ export interface RecordError {
   readonly message: string
 }
 
-/** Filled in by a rejection; made by the caller, who answers with it. Untouched when the batch is valid. */
+/**
+ * The details of a rejection. The caller creates it and uses it for the response. It is left unchanged if the batch is
+ * valid.
+ */
 export interface Rejection {
-  /** ErrorMessage of the Produce response: a sentence. */
+  /** The ErrorMessage for the Produce response. */
   message: string
   readonly recordErrors: Array<RecordError>
 }
@@ -102,7 +106,7 @@ export function validateProduceBatch(
   return content === ErrorCode.NONE ? validatePlace(bytes, start, rules, rejection) : content
 }
 
-/** Everything that can be said without a look at the records. */
+/** Runs all checks that do not need the records. */
 export function validateHeader(
   bytes: Uint8Array,
   start: number,
@@ -117,8 +121,8 @@ export function validateHeader(
 }
 
 /**
- * Validates the records of the batch whose valid header is at `header[pos]`: they lie unfolded at `records[start, end)`. With
- * NONE `scan` holds what they say.
+ * Validates the uncompressed records in `records[start, end)`, whose validated header is at `header[pos]`. On success,
+ * `scan` holds the results of the scan.
  */
 export function validateRecords(
   header: Uint8Array,
@@ -142,14 +146,17 @@ export function validateRecords(
   return explainRecords(header, pos, records, start, end, rules, rejection)
 }
 
-/** Beyond 2^53 a time is not exact and cannot be written again. A batch without times has -1, which is never too old. */
+/**
+ * Whether all timestamps are in range. A timestamp beyond 2^53 is inexact and cannot be re-encoded. A batch without
+ * timestamps has -1, which is never too old.
+ */
 function areTimely(base: number, scan: RecordScan, rules: BatchRules): boolean {
   const last = base + scan.timestampDeltaMax
   if (last > Number.MAX_SAFE_INTEGER || last - rules.now > rules.timestampAfterMaxMs) return false
   return rules.now - (base + scan.timestampDeltaMin) <= rules.timestampBeforeMaxMs
 }
 
-/** What the log asks for, behind the rules for records as in Kafka. */
+/** Runs the checks that depend on the log. As in Kafka, they come after the record checks. */
 export function validatePlace(bytes: Uint8Array, pos: number, rules: BatchRules, rejection?: Rejection): ErrorCode {
   const size = RecordBatch.sizeInBytes(bytes, pos)
   if (rules.segmentBytes !== undefined && size > rules.segmentBytes) {
@@ -163,21 +170,21 @@ export function validatePlace(bytes: Uint8Array, pos: number, rules: BatchRules,
     return reject(
       rejection,
       ErrorCode.INVALID_PRODUCER_EPOCH,
-      `The record batch has a producer id but ${RecordBatch.producerEpoch(bytes, pos)} for its producer epoch.`
+      `The record batch has a producer id, but its producer epoch is ${RecordBatch.producerEpoch(bytes, pos)}.`
     )
   }
   return ErrorCode.NONE
 }
 
-/** Records that do not unfold. */
+/** Rejects records that cannot be decompressed. */
 export function rejectFault(fault: CompressionFault, rejection?: Rejection): ErrorCode {
   const code = fault.kind === "tooLarge" ? ErrorCode.MESSAGE_TOO_LARGE : ErrorCode.INVALID_RECORD
   return reject(rejection, code, fault.message)
 }
 
 /**
- * Size of the batch at `pos`, as a log reader sees it: INCOMPLETE (0) when the bytes end before it does, CORRUPT (-1) when
- * its length or magic is impossible. Magic 0 and 1 have the same first 17 bytes.
+ * Returns the size of the batch at `pos` as a log reader would see it: INCOMPLETE (0) if it is truncated, or CORRUPT
+ * (-1) if its length or magic is impossible. Magic 0 and 1 share the layout of the first 17 bytes.
  */
 function batchSizeAt(bytes: Uint8Array, pos: number, end: number): number {
   if (end - pos < RecordBatch.LOG_OVERHEAD) return INCOMPLETE
@@ -198,12 +205,12 @@ function validateShape(
 ): ErrorCode {
   const size = batchSizeAt(bytes, start, end)
   if (size === CORRUPT)
-    return reject(rejection, ErrorCode.CORRUPT_MESSAGE, "The records have an impossible length or magic.")
+    return reject(rejection, ErrorCode.CORRUPT_MESSAGE, "The records have an invalid length or magic byte.")
   if (size === INCOMPLETE) {
-    return reject(rejection, ErrorCode.INVALID_RECORD, "A produce request needs one whole record batch per partition.")
+    return reject(rejection, ErrorCode.INVALID_RECORD, "A produce request must have one complete record batch per partition.")
   }
   if (RecordBatch.magic(bytes, start) !== RecordBatch.MAGIC) {
-    return reject(rejection, ErrorCode.INVALID_RECORD, "Only record batches of magic 2 are accepted.")
+    return reject(rejection, ErrorCode.INVALID_RECORD, "Only record batches with magic 2 are accepted.")
   }
   if (apiVersion < ZSTD_PRODUCE_VERSION_MIN) {
     const codec = validateCodec(bytes, start, rejection)
@@ -212,13 +219,13 @@ function validateShape(
       return reject(
         rejection,
         ErrorCode.UNSUPPORTED_COMPRESSION_TYPE,
-        `Produce requests of version ${apiVersion} must not use zstd; it needs version ${ZSTD_PRODUCE_VERSION_MIN}.`
+        `Produce requests of version ${apiVersion} cannot use zstd; it requires version ` + `${ZSTD_PRODUCE_VERSION_MIN}.`
       )
     }
   }
   const following = batchSizeAt(bytes, start + size, end)
   if (following === CORRUPT) {
-    return reject(rejection, ErrorCode.CORRUPT_MESSAGE, "Bytes that are no record batch follow the first one.")
+    return reject(rejection, ErrorCode.CORRUPT_MESSAGE, "The record batch is followed by bytes that are not a valid batch.")
   }
   if (following !== INCOMPLETE) {
     return reject(
@@ -252,9 +259,9 @@ function validateContent(
       `The record batch has ${size} bytes, more than max.message.bytes=${rules.maxMessageBytes}.`
     )
   }
-  // Also false for a batch that is shorter than its header, so that the rules below may read all of it.
+  // This also fails for a batch shorter than its header, so later checks can safely read the whole header.
   if (!RecordBatch.verifyCrc(bytes, pos)) {
-    return reject(rejection, ErrorCode.CORRUPT_MESSAGE, "The CRC of the record batch is not that of its bytes.")
+    return reject(rejection, ErrorCode.CORRUPT_MESSAGE, "The CRC of the record batch does not match its contents.")
   }
   return validateCodec(bytes, pos, rejection)
 }
@@ -273,7 +280,7 @@ function validateFields(bytes: Uint8Array, pos: number, rejection: Rejection | u
     return reject(
       rejection,
       ErrorCode.INVALID_RECORD,
-      `The record batch has the offsets 0 to ${lastOffsetDelta} and announces ${count} records.`
+      `The record batch has offsets 0 to ${lastOffsetDelta} but declares ${count} records.`
     )
   }
   if (RecordBatch.isControl(bytes, pos)) {
@@ -281,7 +288,7 @@ function validateFields(bytes: Uint8Array, pos: number, rejection: Rejection | u
   }
   const sequence = RecordBatch.baseSequence(bytes, pos)
   const producerId = RecordBatch.producerId(bytes, pos)
-  // No broker gives out such an id. As a double it would be mixed up with its neighbours, and it cannot be written again.
+  // No broker assigns such an id. As a double, it would collide with neighboring ids and could not be re-encoded.
   if (producerId > Number.MAX_SAFE_INTEGER) {
     return reject(rejection, ErrorCode.INVALID_RECORD, "The record batch has a producer id beyond 2^53.")
   }
@@ -289,7 +296,7 @@ function validateFields(bytes: Uint8Array, pos: number, rejection: Rejection | u
     return reject(
       rejection,
       ErrorCode.INVALID_RECORD,
-      `The record batch has a producer id but ${sequence} for its sequence number.`
+      `The record batch has a producer id, but its sequence number is ${sequence}.`
     )
   }
   if (RecordBatch.isLogAppendTime(bytes, pos)) {

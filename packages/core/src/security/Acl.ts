@@ -1,7 +1,8 @@
 /**
- * Access control lists as Kafka knows them: who, from where, may or may not do what, on which resources.
+ * Kafka's access control lists (ACLs). Each allows or denies an operation on a set of resources, for a principal and a
+ * host.
  *
- * An ACL is its content: two equal ones are one. The numbers are those of the protocol.
+ * An ACL has no id: two ACLs with the same content are the same ACL. The numeric codes are those of the Kafka protocol.
  */
 import { assert } from "../base/Assert.ts"
 
@@ -43,28 +44,28 @@ export type Operation = (typeof Operation)[keyof typeof Operation]
 export const Permission = { UNKNOWN: 0, ANY: 1, DENY: 2, ALLOW: 3 } as const
 export type Permission = (typeof Permission)[keyof typeof Permission]
 
-/** Any principal, any host, any resource of a type. */
+/** Matches any principal, any host, or any resource of a type. */
 export const WILDCARD = "*"
 export const WILDCARD_PRINCIPAL = "User:*"
 
-/** The one resource of the type CLUSTER. */
+/** The name of the only resource of type CLUSTER. */
 export const CLUSTER_NAME = "kafka-cluster"
 
 export interface Acl {
   readonly resourceType: number
   /** LITERAL or PREFIXED. */
   readonly patternType: number
-  /** `*` with LITERAL is every resource of the type. */
+  /** With LITERAL, `*` matches every resource of the type. */
   readonly resourceName: string
-  /** `User:alice`. */
+  /** For example `User:alice`. */
   readonly principal: string
-  /** An address, or `*`. */
+  /** An IP address, or `*`. */
   readonly host: string
   readonly operation: number
   readonly permission: number
 }
 
-/** One text for each ACL. Sorts by resource. */
+/** Returns a unique string key for an ACL. The keys sort by resource. */
 export const aclKey = (acl: Acl): string =>
   JSON.stringify([
     acl.resourceType,
@@ -76,7 +77,7 @@ export const aclKey = (acl: Acl): string =>
     acl.permission
   ])
 
-/** What the ACL APIs search by: null, and the codes ANY and MATCH, leave a field open. */
+/** The filter used by the ACL APIs. null and ANY match every value; MATCH selects all patterns that cover the name. */
 export interface AclFilter {
   readonly resourceType: number
   readonly patternType: number
@@ -112,13 +113,13 @@ const matchesPattern = ({ patternType, resourceName: name }: AclFilter, acl: Acl
   return anyOrSame ? name === acl.resourceName : covers(acl, name)
 }
 
-/** Whether the ACL's pattern is about this resource. */
+/** Whether the ACL's pattern matches this resource name. */
 export const covers = ({ patternType, resourceName }: Acl, name: string): boolean =>
   patternType === PatternType.PREFIXED
     ? name.startsWith(resourceName)
     : resourceName === name || resourceName === WILDCARD
 
-/** What can be done with a resource of the type, in the order of the codes. */
+/** Returns the operations that apply to a resource type, sorted by code. */
 export const operationsOf = (resourceType: number): ReadonlyArray<Operation> => OPERATIONS[resourceType] ?? []
 
 const OPERATIONS: Readonly<Record<number, ReadonlyArray<Operation>>> = {
@@ -153,26 +154,26 @@ const OPERATIONS: Readonly<Record<number, ReadonlyArray<Operation>>> = {
   [ResourceType.USER]: [Operation.CREATE_TOKENS, Operation.DESCRIBE_TOKENS]
 }
 
-/** Operations as the bit field in which answers name them. */
+/** Encodes operations as the bit field used in responses. */
 export const operationBits = (operations: Iterable<Operation>): number => {
   let bits = 0
   for (const operation of operations) bits |= 1 << operation
-  assert(bits >= 0, "operations fit into 31 bits")
+  assert(bits >= 0, "operations must fit in 31 bits")
   return bits
 }
 
-/** The name of a code as Kafka's tools write it: `TOPIC`, `DESCRIBE_CONFIGS`. */
+/** Returns a code's name as Kafka's tools write it, such as `TOPIC` or `DESCRIBE_CONFIGS`. */
 export const nameOf = (codes: Readonly<Record<string, number>>, code: number): string =>
   Object.keys(codes).find((name) => codes[name] === code) ?? String(code)
 
-/** The code of a name, in whatever case, with `_` or `-` or nothing between its words. */
+/** Returns the code for a name, ignoring case, `_` and `-`. */
 export const codeOf = <Code extends number>(codes: Readonly<Record<string, Code>>, name: string): Code | undefined => {
   const plain = (text: string) => text.toUpperCase().replace(/[-_]/g, "")
   const found = Object.keys(codes).find((known) => plain(known) === plain(name))
   return found === undefined ? undefined : codes[found]
 }
 
-/** The name of a code as our commands write it: `describe-configs`. */
+/** Returns a code's name as the chronik-effect CLI writes it, such as `describe-configs`. */
 export const wordOf = (codes: Readonly<Record<string, number>>, code: number): string =>
   nameOf(codes, code).toLowerCase().replaceAll("_", "-")
 

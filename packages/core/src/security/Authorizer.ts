@@ -1,13 +1,14 @@
 /**
- * May this principal do that? Kafka's `StandardAuthorizer` over the ACLs of the metadata image.
+ * The authorizer. It implements the rules of Kafka's `StandardAuthorizer` over the ACLs in the metadata image.
  *
- * 1. Super users may do everything, and so may the nodes themselves.
- * 2. An ACL that denies and fits wins over all that allow.
- * 3. One that allows and fits allows. Reading, writing, deleting and altering imply describing, and altering configs implies
- *    describing them; a denial implies nothing.
- * 4. Without a fitting ACL the answer is no; for a resource that has no ACL at all it is what `allowUnlisted` says.
+ * 1. Super users and the cluster's own nodes can do everything.
+ * 2. A matching DENY takes precedence over any ALLOW.
+ * 3. A matching ALLOW grants access. READ, WRITE, DELETE and ALTER imply DESCRIBE,
+ *    and ALTER_CONFIGS implies DESCRIBE_CONFIGS. A DENY implies nothing.
+ * 4. If no ACL matches, access is denied. If the resource has no ACLs at all, `allowUnlisted` decides.
  *
- * Synchronous, no clock, no I/O. One owner changes it (`add`, `remove`, `reset`). Answers are remembered until the next change.
+ * It is synchronous and uses no clock or I/O. A single owner modifies it (`add`, `remove`, `reset`). Decisions are
+ * cached until the next change.
  */
 import { assert } from "../base/Assert.ts"
 import {
@@ -24,45 +25,49 @@ import {
 import { canonicalHost } from "./HostAddress.ts"
 import { NODE, type Principal, principalText } from "./Principal.ts"
 
-/** Who asks, and from where. */
+/** The principal and host that a request comes from. */
 export interface Asker {
   readonly principal: Principal
   readonly host: string
 }
 
 export interface AuthorizerOptions {
-  /** `User:admin`: may do everything, whatever the ACLs say. */
+  /** The principals, such as `User:admin`, that can do everything regardless of ACLs. */
   readonly superUsers: ReadonlySet<string>
-  /** Whether everybody may use what no ACL is about (`allow.everyone.if.no.acl.found`). */
+  /** Whether all users can access a resource that has no ACLs (`allow.everyone.if.no.acl.found`). */
   readonly allowUnlisted: boolean
 }
 
-/** Why the answer is what it is. */
+/** The rule that produced a decision. */
 export type Rule =
   | { readonly _tag: "SuperUser"; readonly allowed: true }
   | { readonly _tag: "Acl"; readonly allowed: boolean; readonly acl: Acl }
-  /** There are ACLs for the resource, but none fits. */
+  /** The resource has ACLs, but none matches. */
   | { readonly _tag: "NoneFits"; readonly allowed: false }
-  /** There is no ACL for the resource. */
+  /** The resource has no ACLs. */
   | { readonly _tag: "Unlisted"; readonly allowed: boolean }
 
 const SUPER_USER: Rule = { _tag: "SuperUser", allowed: true }
 const NONE_FITS: Rule = { _tag: "NoneFits", allowed: false }
 
-/** Answers that are remembered. Beyond that all are forgotten: names come from clients. */
+/**
+ * The maximum number of cached decisions. Clients choose the names, so the cache is cleared when it reaches this size.
+ */
 const ANSWERS_MAX = 50_000
-/** Answers for longer names are not remembered, which bounds the bytes too. Every legal topic name is shorter. */
+/**
+ * Decisions for longer names are not cached, which also bounds the cache's memory. Every valid topic name is shorter.
+ */
 const REMEMBERED_NAME_MAX = 256
 const RESOURCE_TYPES = 8
 
-/** By `aclKey`: a topic may have one for each of many thousand users. */
+/** ACLs by `aclKey`. This is a map because one topic can have ACLs for many thousands of users. */
 type AclSet = Map<string, Acl>
 
-/** The ACLs of one type of resource, by what their pattern names. */
+/** The ACLs for one resource type, by resource name or prefix. */
 class Patterns {
   readonly literal = new Map<string, AclSet>()
   readonly prefixed = new Map<string, AclSet>()
-  /** How many prefixes have each length: a name is looked up once for each of these. */
+  /** The number of prefixes of each length. A name is looked up once per distinct length. */
   readonly lengths = new Map<number, number>()
 
   of(patternType: number): Map<string, AclSet> {
@@ -74,7 +79,7 @@ export class Authorizer {
   readonly #superUsers: ReadonlySet<string>
   readonly #unlisted: Rule
   #byType = new Map<number, Patterns>()
-  /** By principal, address, and what was asked. */
+  /** Cached decisions by principal, host, operation and resource type, and resource name. */
   #answers = new WeakMap<Principal, Map<string, Array<Map<string, boolean> | undefined>>>()
   #answered = 0
 
@@ -95,7 +100,10 @@ export class Authorizer {
     return allowed
   }
 
-  /** By name of the resource. A connection keeps its principal, so that nothing has to be put together to find them. */
+  /**
+   * Returns the cached decisions by resource name. A connection reuses its principal object, so the lookup builds no
+   * key.
+   */
   #answersTo({ principal, host }: Asker, question: number): Map<string, boolean> {
     let byHost = this.#answers.get(principal)
     if (byHost === undefined) {
@@ -119,7 +127,7 @@ export class Authorizer {
     this.#answered = 0
   }
 
-  /** The rule that decides. */
+  /** Returns the rule that decides the request. */
   explain({ principal, host }: Asker, operation: Operation, resourceType: ResourceType, name: string): Rule {
     const who = principalText(principal)
     if (principal.type === NODE || this.#superUsers.has(who)) return SUPER_USER
@@ -138,14 +146,14 @@ export class Authorizer {
   }
 
   /**
-   * Whether there is at least one resource of the type, of whatever name, with which the principal may do that: what lets an
-   * idempotent producer get its id.
+   * Whether the principal can perform the operation on at least one resource of the type. An idempotent producer needs
+   * this to get its id.
    */
   authorizeSome(asker: Asker, operation: Operation, resourceType: ResourceType): boolean {
     const who = principalText(asker.principal)
     if (asker.principal.type === NODE || this.#superUsers.has(who)) return true
     const patterns = this.#byType.get(resourceType)
-    // There is always a name that no ACL is about, unless one is about all.
+    // Unless there is a wildcard ACL, some name always has no ACLs.
     if (this.#unlisted.allowed && patterns?.literal.has(WILDCARD) !== true) return true
     if (patterns === undefined) return false
     const speaks = (permission: Permission) => (acl: Acl) =>
@@ -169,7 +177,7 @@ export class Authorizer {
     return false
   }
 
-  /** The operations of the resource's type that the principal may use on it. */
+  /** Returns the operations that the principal can perform on the resource. */
   operations(asker: Asker, resourceType: ResourceType, name: string): ReadonlyArray<Operation> {
     return operationsOf(resourceType).filter((operation) => this.authorize(asker, operation, resourceType, name))
   }
@@ -180,7 +188,7 @@ export class Authorizer {
     for (const acl of acls) this.add(acl)
   }
 
-  /** An ACL that was not there. */
+  /** Adds an ACL that is not yet present. */
   add(acl: Acl): void {
     this.#forget()
     const patterns = this.#byType.get(acl.resourceType) ?? new Patterns()
@@ -195,21 +203,21 @@ export class Authorizer {
     if (byName === patterns.prefixed) count(patterns.lengths, acl.resourceName.length, 1)
   }
 
-  /** An ACL that was there. */
+  /** Removes an ACL, which must be present. */
   remove(acl: Acl): void {
     this.#forget()
     const patterns = this.#byType.get(acl.resourceType)
     const byName = patterns?.of(acl.patternType)
     const acls = byName?.get(acl.resourceName)
     const wasThere = acls?.delete(aclKey(acl)) === true
-    assert(patterns !== undefined && byName !== undefined && wasThere, "an ACL that is removed was there")
+    assert(patterns !== undefined && byName !== undefined && wasThere, "an ACL must exist to be removed")
     if (acls!.size > 0) return
     byName.delete(acl.resourceName)
     if (byName === patterns.prefixed) count(patterns.lengths, acl.resourceName.length, -1)
     if (patterns.literal.size + patterns.prefixed.size === 0) this.#byType.delete(acl.resourceType)
   }
 
-  /** The ACLs whose pattern is about the resource, by pattern. */
+  /** Yields the ACLs that apply to the resource, one set per pattern. */
   *#about(resourceType: number, name: string): Iterable<AclSet> {
     const patterns = this.#byType.get(resourceType)
     if (patterns === undefined) return

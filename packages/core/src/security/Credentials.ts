@@ -1,17 +1,18 @@
 /**
- * What the cluster keeps so that users can prove who they are: SCRAM credentials and delegation tokens. Passwords are not kept.
+ * The credentials that the cluster stores for authentication: SCRAM credentials and delegation tokens. Passwords are
+ * never stored.
  */
 
-/** Numbers of the SCRAM APIs. */
+/** The mechanism codes used by the SCRAM APIs. */
 export const ScramMechanism = { SCRAM_SHA_256: 1, SCRAM_SHA_512: 2 } as const
 export type ScramMechanism = (typeof ScramMechanism)[keyof typeof ScramMechanism]
 
 export const SCRAM_ITERATIONS_MIN = 4096
 export const SCRAM_ITERATIONS_MAX = 16_384
-/** Of the passwords that our own tools set. */
+/** The iteration count for passwords set with chronik-effect's own tools. */
 export const SCRAM_ITERATIONS_DEFAULT = 8_192
 
-/** RFC 5802: enough to check a proof, not enough to make one. */
+/** A stored SCRAM credential (RFC 5802). It is enough to verify a client's proof, but not to create one. */
 export interface ScramCredential {
   readonly salt: Uint8Array
   readonly storedKey: Uint8Array
@@ -19,18 +20,18 @@ export interface ScramCredential {
   readonly iterations: number
 }
 
-/** Principals are texts here (`User:alice`); times are in ms since 1970. */
+/** A delegation token. Principals are strings such as `User:alice`, and times are milliseconds since the Unix epoch. */
 export interface DelegationToken {
   readonly tokenId: string
-  /** Who somebody is that logs in with the token. */
+  /** The principal that a client authenticates as when it uses the token. */
   readonly owner: string
   readonly requester: string
   readonly renewers: ReadonlyArray<string>
   readonly issuedMs: number
-  /** Cannot be renewed beyond this. */
+  /** The time beyond which the token cannot be renewed. */
   readonly maxMs: number
   readonly expiresMs: number
 }
 
-/** The folder of a data directory in which users are left for its broker (`LeftUser`). */
+/** The folder in a data directory from which the broker imports new users (`LeftUser`). */
 export const LEFT_USERS = "new-users"

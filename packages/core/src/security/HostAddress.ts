@@ -1,6 +1,7 @@
 /**
- * One spelling for each IP address, so that ACLs compare addresses and not text. Java writes `0:0:0:0:0:0:0:1` where Node writes
- * `::1`, and a dual-stack socket reports an IPv4 client as `::ffff:10.0.0.7`. Other text is returned as it is.
+ * Returns the canonical form of an IP address, so that ACLs compare addresses instead of text. For example, Java writes
+ * `0:0:0:0:0:0:0:1` and Node writes `::1`, and a dual-stack socket reports an IPv4 client as `::ffff:10.0.0.7`. Other
+ * text is returned unchanged.
  */
 export const canonicalHost = (host: string): string => {
   if (!host.includes(":")) return host

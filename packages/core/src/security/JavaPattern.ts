@@ -1,7 +1,7 @@
 /**
- * Translates a regular expression of Java into one of JavaScript that matches the same whole strings.
+ * Translates a Java regular expression into a JavaScript one that matches the same whole strings.
  *
- * Syntax without an equivalent (possessive quantifiers, intersections of classes, flags after the start) fails to compile.
+ * Syntax without an equivalent (possessive quantifiers, class intersections, flags after the start) fails to compile.
  */
 const POSIX: Readonly<Record<string, string>> = {
   Alpha: "a-zA-Z",
@@ -36,7 +36,7 @@ const escapeOf = (piece: string, inClass: boolean): string => {
   return inClass ? set : `[${isNegated ? "^" : ""}${set}]`
 }
 
-/** Undefined if the pattern is invalid or cannot be translated. */
+/** Compiles a Java pattern. Returns undefined if it is invalid or cannot be translated. */
 export const javaPattern = (pattern: string): RegExp | undefined => {
   const [prefix = "", flags = ""] = /^\^?\(\?([isu]+)\)/.exec(pattern) ?? []
   const pieces = pattern.slice(prefix.length).match(PIECE) ?? []
@@ -55,7 +55,7 @@ export const javaPattern = (pattern: string): RegExp | undefined => {
     else source += piece === "]" || piece === "}" ? literal(piece) : piece
   }
   try {
-    // Compiled alone first: "a)|(b" must not become valid inside the group.
+    // Compile it on its own first, so that "a)|(b" does not become valid inside the group.
     new RegExp(source, "u")
     return new RegExp(`^(?:${source})$`, [...new Set(`${flags}u`)].join(""))
   } catch {
@@ -63,7 +63,7 @@ export const javaPattern = (pattern: string): RegExp | undefined => {
   }
 }
 
-/** Java's replacement syntax (`\x`, `$0`, `${name}`) as JavaScript's. */
+/** Converts Java's replacement syntax (`\x`, `$0`, `${name}`) to JavaScript's. */
 export const javaReplacement = (text: string): string =>
   text.replace(/\\([\s\S])|\$0(?!\d)|\$\{(\w+)\}/g, (_, char: string | undefined, group: string | undefined) => {
     if (char !== undefined) return char === "$" ? "$$" : char

@@ -1,8 +1,8 @@
 /**
- * A user that the machine's own administrator leaves in a broker's data directory: a file of JSON with what is kept of the password.
+ * A pending user: a JSON file with SCRAM credentials that the host's administrator places in a broker's data directory.
  *
- * `new-users/<name>.json`, `{ user, credentials: [{ mechanism, salt, storedKey, serverKey, iterations }] }`, bytes in base 64. The broker takes
- * it into the metadata log and removes the file.
+ * The file is `new-users/<name>.json` and contains `{ user, credentials: [{ mechanism, salt, storedKey, serverKey,
+ * iterations }] }`, with bytes in base64. The broker imports the user into the metadata log and deletes the file.
  */
 import { Result, Schema } from "effect"
 import type { ScramCredential, ScramMechanism } from "./Credentials.ts"
@@ -31,6 +31,6 @@ export interface LeftUser {
 
 export const leftUserFile = (user: string): string => `${encodeURIComponent(user)}.json`
 export const encodeLeftUser = (user: LeftUser): string => `${Schema.encodeSync(LeftUserSchema)(user)}\n`
-/** Undefined: it is no such file. */
+/** Parses the file's content. Returns undefined if it is invalid. */
 export const decodeLeftUser = (text: string): LeftUser | undefined =>
   Result.getOrUndefined(Schema.decodeUnknownResult(LeftUserSchema)(text))

@@ -1,37 +1,37 @@
 /**
- * Who is behind a request: a type and a name, `User:alice`, as Kafka writes them.
+ * A principal: the identity behind a request. It has a type and a name, written as in Kafka: `User:alice`.
  *
- * Plain data. How somebody proves who they are is the listener's matter (`server/security`), what they may do the authorizer's.
+ * This is plain data. The listener handles authentication (`server/security`), and the authorizer handles permissions.
  */
 import { Result } from "effect"
 
 export interface Principal {
-  /** `User`, unless another node of the cluster or a mapping says something else. */
+  /** `User`, unless the principal is another cluster node or a mapping sets a different type. */
   readonly type: string
   readonly name: string
-  /** Logged in by a delegation token: such a client can neither make nor see tokens. */
+  /** Whether the client authenticated with a delegation token. Such a client cannot create or describe tokens. */
   readonly token: boolean
 }
 
 export const USER = "User"
 
-/** A node of the cluster; no login and no mapping gives a client this type. */
+/** The principal type of cluster nodes. No authentication or mapping gives a client this type. */
 export const NODE = "Node"
 
 export const userPrincipal = (name: string): Principal => ({ type: USER, name, token: false })
 
-/** Everybody on a listener without authentication. */
+/** The principal of every client on a listener without authentication. */
 export const anonymous: Principal = userPrincipal("ANONYMOUS")
 
 export const principalText = ({ type, name }: Principal): string => `${type}:${name}`
 
-/** `User:alice`. A name may hold colons itself; neither part may be empty. */
+/** Parses `User:alice`. The name can contain colons, and neither part can be empty. */
 export const parsePrincipal = (text: string): Result.Result<Principal, string> => {
   const colon = text.indexOf(":")
   return colon > 0 && colon < text.length - 1
     ? Result.succeed({ type: text.slice(0, colon), name: text.slice(colon + 1), token: false })
-    : Result.fail(`'${text}' is no principal. It needs a type and a name, such as User:alice.`)
+    : Result.fail(`'${text}' is not a valid principal. It needs a type and a name, such as User:alice.`)
 }
 
-/** Equal are those that rules cannot tell apart; how they logged in is no part of that. */
+/** Whether two principals are the same for authorization. The authentication method is ignored. */
 export const samePrincipal = (a: Principal, b: Principal): boolean => a.type === b.type && a.name === b.name

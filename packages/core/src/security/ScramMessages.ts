@@ -1,30 +1,30 @@
 /**
- * The four messages of a SCRAM login as text (RFC 5802), without any of its arithmetic.
+ * Parsers for the four messages of a SCRAM exchange (RFC 5802). This module contains no cryptography.
  *
  * ```
- * client   n,,n=alice,r=<client's nonce>                      tokenauth=true may follow: alice is the id of a token
+ * client   n,,n=alice,r=<client's nonce>                      with tokenauth=true appended, alice is a token id
  * server   r=<client's nonce><server's>,s=<salt>,i=<iterations>
  * client   c=biws,r=<both nonces>,p=<proof>
  * server   v=<signature>
  * ```
- * Channel binding is not offered, and extensions other than `tokenauth` are passed over, as by Kafka.
+ * As in Kafka, channel binding is not offered, and extensions other than `tokenauth` are ignored.
  */
 
 export interface ScramFirst {
   readonly user: string
-  /** Whom the client wants to be; empty: itself. */
+  /** The identity that the client wants to act as. Empty means the authenticated user. */
   readonly authorizationId: string
   readonly nonce: string
-  /** `user` is the id of a delegation token. */
+  /** Whether `user` is the id of a delegation token. */
   readonly token: boolean
-  /** What both sides sign. */
+  /** The part of the message that both sides sign. */
   readonly bare: string
 }
 
 export interface ScramFinal {
   readonly nonce: string
   readonly proof: string
-  /** What both sides sign. */
+  /** The part of the message that both sides sign. */
   readonly withoutProof: string
 }
 
@@ -37,10 +37,10 @@ const FINAL = /^(c=[A-Za-z0-9+/=]+,r=([\x21-\x2b\x2d-\x7e]+)(?:,[A-Za-z]+=[^,\0]
 
 const nameOf = (text: string): string => text.replaceAll("=2C", ",").replaceAll("=3D", "=")
 
-/** A name as it stands in a message. */
+/** Escapes a name for use in a SCRAM message. */
 export const scramName = (name: string): string => name.replaceAll("=", "=3D").replaceAll(",", "=2C")
 
-/** Undefined when the text is no such message. */
+/** Parses the client's first message. Returns undefined if it is malformed. */
 export const parseScramFirst = (text: string): ScramFirst | undefined => {
   const match = FIRST.exec(text)
   if (match === null) return undefined
@@ -55,7 +55,7 @@ export const parseScramFinal = (text: string): ScramFinal | undefined => {
   return { withoutProof: match[1]!, nonce: match[2]!, proof: match[3]! }
 }
 
-/** The server's side, for a client: salt in base 64. */
+/** Parses the server's first message, for use in a client. The salt is in base64. */
 export const parseScramChallenge = (
   text: string
 ): { readonly nonce: string; readonly salt: string; readonly iterations: number } | undefined => {

@@ -1,8 +1,9 @@
 /**
- * The subject of an X.509 certificate as Kafka names it: RFC 2253 in the form of Java's `X500Principal.getName`.
+ * Formats the subject of an X.509 certificate as Kafka does: RFC 2253, as written by Java's `X500Principal.getName`.
  *
- * It is read from the DER, since OpenSSL's text has lost what Java writes: an attribute without a keyword in the RFC stands as its number and
- * the hex of its encoding. Nothing is verified here; TLS has done that.
+ * The subject is read from the DER bytes, because OpenSSL's text form omits information that Java includes: an
+ * attribute without an RFC keyword is written as its OID and the hex of its encoding. Nothing is verified here, because
+ * TLS has already done so.
  */
 const KEYWORDS: ReadonlyMap<string, string> = new Map([
   ["2.5.4.3", "CN"],
@@ -27,11 +28,14 @@ const FIELDS_BEFORE_SUBJECT = 4
 interface Element {
   readonly tag: number
   readonly content: Uint8Array
-  /** With tag and length. */
+  /** The whole element, including its tag and length. */
   readonly encoded: Uint8Array
 }
 
-/** The most special part first: `CN=alice,O=Shop`. Undefined where the bytes are no certificate in DER. */
+/**
+ * Returns the subject with the most specific part first, such as `CN=alice,O=Shop`. Returns undefined if the bytes are
+ * not a DER certificate.
+ */
 export const subjectOf = (certificate: Uint8Array): string | undefined => {
   const fields = inside(inside(elementsOf(certificate)?.[0])?.[0])
   const subject = fields?.[FIELDS_BEFORE_SUBJECT + (fields[0]?.tag === VERSION ? 1 : 0)]
@@ -39,7 +43,7 @@ export const subjectOf = (certificate: Uint8Array): string | undefined => {
   return joined(parts?.reverse(), ",")
 }
 
-/** All or nothing: a name with a part left out may be somebody else's. */
+/** Joins the parts, or returns undefined if any is missing, because a partial name could belong to another user. */
 const joined = (texts: ReadonlyArray<string | undefined> | undefined, separator: string): string | undefined =>
   texts?.includes(undefined) ? undefined : texts?.join(separator)
 
@@ -49,7 +53,7 @@ const elementsOf = (bytes: Uint8Array): ReadonlyArray<Element> | undefined => {
   const elements: Array<Element> = []
   for (let pos = 0; pos < bytes.length; ) {
     const first = bytes[pos + 1]
-    // 0x80 is BER's open length.
+    // 0x80 is BER's indefinite length.
     if (first === undefined || first === 0x80) return undefined
     const start = pos + 2 + Math.max(0, first - 0x80)
     const length = first < 0x80 ? first : bytes.subarray(pos + 2, start).reduce((sum, byte) => sum * 256 + byte, 0)

@@ -1,8 +1,10 @@
 /**
- * Who a client with a certificate is (`ssl.principal.mapping.rules`): the first rule that fits the whole subject makes the name.
+ * Maps the subject of a client certificate to a user name (`ssl.principal.mapping.rules`). The first rule that matches
+ * the whole subject applies.
  *
- * `RULE:<pattern>/<name>/[LU]` with `$1` for what the pattern has found, and L or U for lower or upper case; `DEFAULT` is the subject as it
- * is: `CN=alice,OU=shop,O=Example`. Patterns are Java's. A slash in a pattern is written `\/`.
+ * A rule is `RULE:<pattern>/<name>/[LU]`, where `$1` in the name refers to a capture group, and L or U converts the
+ * result to lowercase or uppercase. `DEFAULT` uses the subject unchanged, such as `CN=alice,OU=shop,O=Example`.
+ * Patterns use Java's syntax, with a slash written as `\/`.
  */
 import { Result } from "effect"
 import { javaPattern, javaReplacement } from "./JavaPattern.ts"
@@ -11,7 +13,7 @@ export type SubjectMapping = (subject: string) => string | undefined
 
 const RULE = /\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))\s*(?:,|$)/y
 
-/** The failure is a sentence. */
+/** Parses the rules. A failure is an error message. */
 export const subjectMapping = (text: string): Result.Result<SubjectMapping, string> => {
   const rules: Array<SubjectMapping> = []
   for (let pos = 0; pos < text.length; pos = RULE.lastIndex) {
@@ -19,7 +21,7 @@ export const subjectMapping = (text: string): Result.Result<SubjectMapping, stri
     const match = RULE.exec(text)
     if (match === null) {
       return Result.fail(
-        `ssl.principal.mapping.rules has no rule at "${text.slice(pos)}": write RULE:pattern/name/, or DEFAULT.`
+        `ssl.principal.mapping.rules has an invalid rule at "${text.slice(pos)}". Use RULE:pattern/name/ or ` + "DEFAULT."
       )
     }
     const [, whole, pattern = "", name = "", letters = ""] = match

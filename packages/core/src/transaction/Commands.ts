@@ -1,5 +1,5 @@
 /**
- * What the transaction coordinator is asked, and what it answers: the requests of clients and brokers as plain data.
+ * The commands and results of the transaction state machine: requests from clients and brokers, as plain data.
  */
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { PartitionSet } from "./PartitionSet.ts"
@@ -9,7 +9,7 @@ export interface InitializeCommand {
   readonly _tag: "Initialize"
   readonly transactionalId: string
   readonly timeoutMs: number
-  /** What a producer that begins again held until now. */
+  /** The current id and epoch of a producer that is reinitializing. */
   readonly expected: ProducerIdentity | undefined
 }
 
@@ -29,19 +29,19 @@ export interface EndCommand extends OfProducer {
   readonly clientVersion: number
 }
 
-/** All partitions of the transaction hold its marker. */
+/** Reports that the transaction's marker has been written to all of its partitions. */
 export interface MarkedCommand extends OfProducer {
   readonly _tag: "Marked"
 }
 
-/** Looks for transactional ids that nobody has used for too long. */
+/** Expires transactional ids that have been unused for too long. */
 export interface ForgetCommand {
   readonly _tag: "Forget"
 }
 
 export type TransactionCommand = InitializeCommand | EnrolCommand | EndCommand | MarkedCommand | ForgetCommand
 
-/** `producerId` and `producerEpoch` are -1 where the answer has none. */
+/** The result of a command. `producerId` and `producerEpoch` are -1 if they do not apply. */
 export interface TransactionResult extends ProducerIdentity {
   readonly errorCode: ErrorCode
 }

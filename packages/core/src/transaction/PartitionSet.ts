@@ -1,7 +1,8 @@
 /**
- * The partitions of a transaction: an immutable set, since what is decided and what is committed differ for a while.
+ * The set of partitions in a transaction. It is immutable, because the planned and committed states can differ for a
+ * while.
  *
- * Kept as topic → ascending partition numbers, which is how the log and the answers want them.
+ * It is stored as topic → sorted partition numbers, the form that the log and responses need.
  */
 export type PartitionSet = ReadonlyMap<string, ReadonlyArray<number>>
 
@@ -22,7 +23,7 @@ export const partitionSet = (
   return set
 }
 
-/** `set` itself when it holds all of `added` already. */
+/** Returns the union of two sets, which is `set` itself if it already contains all of `added`. */
 export const union = (set: PartitionSet, added: PartitionSet): PartitionSet => {
   let grown: Map<string, ReadonlyArray<number>> | undefined
   for (const [topic, partitions] of added) {
@@ -37,7 +38,7 @@ export const union = (set: PartitionSet, added: PartitionSet): PartitionSet => {
 
 const NONE: ReadonlyArray<number> = []
 
-/** In one pass: a transaction may span all partitions of a large topic, and each of them joins by itself. */
+/** Merges two sorted lists in one pass, because a transaction can add all partitions of a large topic one at a time. */
 const merged = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): ReadonlyArray<number> => {
   const all: Array<number> = []
   let [i, j] = [0, 0]

@@ -1,23 +1,25 @@
 /**
- * What the coordinator knows of one transactional id, and each step that it may take: pure functions of that, a request and
- * the time.
+ * The coordinator's state for one transactional id, and its transitions. Each transition is a pure function of the
+ * state, a request and the time.
  *
  * ```
- * Empty ──enrol──▶ Ongoing ──end──▶ PrepareCommit | PrepareAbort ──markers written──▶ CompleteCommit | CompleteAbort
- *   ▲                                                                                       │ enrol: Ongoing
- *   └──────────────────────────── initialize (a new producer, or one that begins again) ────┘
+ * Empty ───add───▶ Ongoing ──end──▶ PrepareCommit | PrepareAbort ──markers written──▶ CompleteCommit | CompleteAbort
+ *   ▲                                                                                       │ add partitions: Ongoing
+ *   └──────────────────────────── initialize (a new or reinitializing producer) ────────────┘
  * ```
- * Producers come in two generations (KIP-890). For the first an epoch lasts until somebody initializes. For the second each end
- * of a transaction raises it, so that nothing which was sent within a transaction can be taken for a part of the next: the
- * answer to EndTxn carries the epoch to go on with, and a retry is known by the epoch before.
+ * There are two versions of the transaction protocol (KIP-890). In the original one, an epoch lasts until a producer
+ * initializes again. In transactions v2, every commit or abort bumps the epoch, so a late write from one transaction
+ * cannot become part of the next. The EndTxn response carries the new epoch, and a retry is recognized by its previous
+ * epoch.
  *
- * The last epoch that a producer may use is 32,766: one is left to fence it with. After it comes a new id with epoch 0.
+ * The highest epoch that a producer can use is 32,766, which leaves one epoch for fencing. After that, it gets a new id
+ * with epoch 0.
  * @see KIP-98, KIP-360, KIP-890
  */
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { NO_PARTITIONS, type PartitionSet, union } from "./PartitionSet.ts"
 
-/** Numbers and names are Kafka's: the numbers are in the log, the names in answers and filters. */
+/** Kafka's transaction states. The numbers are stored in the log, and the names appear in responses and filters. */
 export const TransactionState = {
   Empty: 0,
   Ongoing: 1,
@@ -30,35 +32,40 @@ export const TransactionState = {
 } as const
 export type TransactionState = (typeof TransactionState)[keyof typeof TransactionState]
 
-/** The generation whose ends raise the epoch. What a node ends by itself it ends so. */
+/**
+ * The protocol version in which ending a transaction bumps the epoch. The coordinator also uses it for its own aborts.
+ */
 export const RAISING_VERSION = 2
 
 export const NO_PRODUCER_ID = -1
 export const NO_EPOCH = -1
 const EPOCH_MAX = 32_767
-/** The timeout of a transaction that an outside coordinator ends: it has none. */
+/** The timeout value for a transaction that an external coordinator ends, and that therefore never times out. */
 export const NO_TIMEOUT = 2_147_483_647
 
 export interface Transaction {
   readonly state: TransactionState
   readonly producerId: number
-  /** The id before the last exchange, by which a retry across it is known. */
+  /** The producer id before the last id rotation, used to recognize a retry across the rotation. */
   readonly previousProducerId: number
-  /** The id that follows when this end is complete; -1: it stays. */
+  /** The producer id to switch to when the transaction completes, or -1 to keep the current one. */
   readonly nextProducerId: number
   readonly producerEpoch: number
-  /** The epoch before the last raise that its producer asked for. Not in the log: a retry across a fail-over is refused. */
+  /**
+   * The epoch before the last bump that the producer requested. It is not in the log, so a retry across a failover is
+   * rejected.
+   */
   readonly lastProducerEpoch: number
   readonly timeoutMs: number
   readonly partitions: PartitionSet
-  /** When the first partition joined; -1 outside of a transaction. */
+  /** When the first partition was added, or -1 outside a transaction. */
   readonly startedAt: number
   readonly updatedAt: number
-  /** Generation of the client that took the last step. */
+  /** The transaction protocol version of the client that made the last transition. */
   readonly clientVersion: number
 }
 
-/** A fresh producer id, unique in the cluster; -1 while none is at hand. */
+/** Returns a new producer id that is unique in the cluster, or -1 if none is available yet. */
 export type TakeProducerId = () => number
 
 export interface ProducerIdentity {
@@ -68,7 +75,7 @@ export interface ProducerIdentity {
 
 export const isExhausted = (epoch: number): boolean => epoch >= EPOCH_MAX - 1
 
-/** Whether nothing of it is under way, so that it may be forgotten after its time. */
+/** Whether no transaction is in progress, so the id can expire. */
 export const isAtRest = ({ state }: Transaction): boolean =>
   state === TransactionState.Empty ||
   state === TransactionState.CompleteCommit ||
@@ -77,10 +84,12 @@ export const isAtRest = ({ state }: Transaction): boolean =>
 export const isEnding = ({ state }: Transaction): boolean =>
   state === TransactionState.PrepareCommit || state === TransactionState.PrepareAbort
 
-/** What each step answers: how it is from now on, or why not. NONE as the code: it is so already. */
+/** The result of a transition: the new state or an error code. NONE means that the state is already as requested. */
 export type Step = Transaction | ErrorCode
 
-/** A producer begins, or begins again. In the middle of a transaction that is aborted first, and the producer comes again. */
+/**
+ * Initializes or reinitializes a producer. If a transaction is open, it is aborted first and the producer must retry.
+ */
 export const initialize = (
   current: Transaction | undefined,
   timeoutMs: number,
@@ -108,7 +117,7 @@ export const initialize = (
   if (expected.producerEpoch === producerEpoch) {
     return { ...rest, producerId, producerEpoch: producerEpoch + 1, lastProducerEpoch: producerEpoch }
   }
-  // The answer to the same question was lost. Another producer would have wiped the last epoch.
+  // This is a retry after a lost response. A different producer would have cleared the last epoch.
   if (expected.producerEpoch === lastProducerEpoch) return { ...rest, producerId, producerEpoch, lastProducerEpoch }
   return ErrorCode.PRODUCER_FENCED
 }
@@ -128,7 +137,7 @@ const mayBeginAgain = (current: Transaction, expected: ProducerIdentity): boolea
   expected.producerId === current.producerId ||
   (expected.producerId === current.previousProducerId && isExhausted(expected.producerEpoch))
 
-/** Partitions join the transaction, which begins with the first one. */
+/** Adds partitions to the transaction. The first partition starts it. */
 export const enrol = (
   current: Transaction | undefined,
   producer: ProducerIdentity,
@@ -152,14 +161,14 @@ export const enrol = (
   }
 }
 
-/** Why a producer may not add to the transaction, or ask about it; NONE: it may. */
+/** Returns the error for a producer that cannot add to or verify the transaction, or NONE if it can. */
 export const refusal = (current: Transaction | undefined, producer: ProducerIdentity): ErrorCode => {
   if (current === undefined || current.producerId !== producer.producerId) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
   if (current.producerEpoch !== producer.producerEpoch) return ErrorCode.PRODUCER_FENCED
   return isEnding(current) ? ErrorCode.CONCURRENT_TRANSACTIONS : ErrorCode.NONE
 }
 
-/** The producer commits or aborts. */
+/** Commits or aborts the transaction at the producer's request. */
 export const end = (
   current: Transaction | undefined,
   producer: ProducerIdentity,
@@ -184,7 +193,7 @@ const endWithoutRaise = (current: Transaction, producer: ProducerIdentity, commi
   return repeated(current, committed)
 }
 
-/** What an end is told that comes when the transaction has ended or is about to. */
+/** Returns the error code for an EndTxn that arrives when the transaction is already ending or has ended. */
 const repeated = ({ state }: Transaction, committed: boolean): ErrorCode => {
   if (state === prepared(committed)) return ErrorCode.CONCURRENT_TRANSACTIONS
   return state === completed(committed) ? ErrorCode.NONE : ErrorCode.INVALID_TXN_STATE
@@ -206,7 +215,7 @@ const endWithRaise = (
   const isCurrent = !retriedAcrossIds && current.producerEpoch === producer.producerEpoch
   if (isEnding(current)) {
     if (retried) return repeated(current, committed)
-    // The next transaction, in which nothing was written, may end before all partitions know of the end of this one.
+    // The producer may end its next, empty transaction before all markers for this one are written.
     return isCurrent ? ErrorCode.CONCURRENT_TRANSACTIONS : ErrorCode.PRODUCER_FENCED
   }
   if (
@@ -217,13 +226,17 @@ const endWithRaise = (
   }
   if (!isCurrent) return ErrorCode.PRODUCER_FENCED
   if (current.state === TransactionState.Ongoing) return raised(current, committed, now, takeProducerId)
-  // Nothing was enrolled. An abort may still raise the epoch: the producer does not know what has reached the partitions.
+  // No partitions were added. An abort can still bump the epoch, because the producer does not know which writes
+  // reached the partitions.
   if (committed) return ErrorCode.INVALID_TXN_STATE
   const ended = raised({ ...current, startedAt: now }, false, now, takeProducerId)
   return typeof ended === "number" ? ended : complete(ended, now)
 }
 
-/** The node aborts an open transaction: its time is over, or another producer has come. The epoch is given to nobody. */
+/**
+ * Aborts an open transaction because it timed out or another producer initialized. No producer is given the bumped
+ * epoch.
+ */
 export const fence = (current: Transaction, now: number, takeProducerId: TakeProducerId): Step =>
   raised(current, false, now, takeProducerId)
 
@@ -248,7 +261,7 @@ const prepared = (committed: boolean): TransactionState =>
 const completed = (committed: boolean): TransactionState =>
   committed ? TransactionState.CompleteCommit : TransactionState.CompleteAbort
 
-/** All partitions hold the marker. */
+/** Completes the transaction once all partitions have its marker. */
 export const complete = (current: Transaction, now: number): Transaction => {
   const exchanged = current.nextProducerId !== NO_PRODUCER_ID
   return {
@@ -263,6 +276,6 @@ export const complete = (current: Transaction, now: number): Transaction => {
   }
 }
 
-/** With which identity the producer goes on after an end that raised the epoch. */
+/** Returns the id and epoch that the producer uses next, after an EndTxn that bumped the epoch. */
 export const continuation = ({ producerId, nextProducerId, producerEpoch }: Transaction): ProducerIdentity =>
   nextProducerId === NO_PRODUCER_ID ? { producerId, producerEpoch } : { producerId: nextProducerId, producerEpoch: 0 }

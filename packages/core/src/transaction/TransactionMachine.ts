@@ -1,13 +1,15 @@
 /**
- * All transactional ids of one partition of `__transaction_state`.
+ * The transaction state machine. It holds all transactional ids of one `__transaction_state` partition.
  *
- * What is decided is planned at once and committed when its record is in the log: later requests of the same id build on the
- * plan, so that many partitions may join a transaction in one batch. Whatever would be *refused* for a plan is told to come again
- * instead (CONCURRENT_TRANSACTIONS), since the plan may fail; and an answer that follows from a plan writes the plan again, so that it
- * fails with it. After a failed write the plans that were built on it are void (`holds`).
+ * A decision updates the *planned* state immediately, and the *committed* state once its record is in the log. Later
+ * requests for the same id build on the planned state, so many partitions can be added to a transaction in one batch. A
+ * planned write can still fail. So a request that the planned state would reject gets the retriable
+ * CONCURRENT_TRANSACTIONS instead, and a success that relies on the planned state writes that state again, so that both
+ * fail together. After a failed write, all decisions that built on it are invalid (`holds`).
  *
- * A transaction whose end is committed needs markers in its partitions: `takeEndings` hands each to the shell, once in a
- * machine's life. The shell writes them, again and again if need be, and says `Marked`.
+ * Once a commit or abort is in the log, the transaction's partitions need markers. `takeEndings` returns each such
+ * transaction once per state machine instance. The server writes the markers, retrying as needed, and then sends
+ * `Marked`.
  */
 import { assert } from "../base/Assert.ts"
 import { type DeadlineHandle, DeadlineHeap } from "../base/DeadlineHeap.ts"
@@ -41,16 +43,18 @@ import {
 } from "./Transaction.ts"
 import type { TransactionRecord } from "./TransactionRecord.ts"
 
-/** Transactional ids that one partition remembers, like the groups of one. Each costs about 300 bytes. */
+/** The maximum number of transactional ids per partition, the same as for groups. Each takes about 300 bytes. */
 export const TRANSACTIONAL_IDS_MAX = 100_000
-/** When an abort after a timeout could not be written, or needed a producer id that was not at hand. */
+/** The delay before retrying a timeout abort that could not be written or had no producer id available. */
 const ABORT_AGAIN_MS = 100
 
 export interface TransactionConfig {
   readonly timeoutMsMax: () => number
-  /** How long an unused id is remembered. */
+  /** How long an unused transactional id is retained. */
   readonly expirationMs: () => number
-  /** Overdue transactions are aborted at multiples of this interval. Until then they can still commit, as in Kafka. */
+  /**
+   * Timed-out transactions are aborted at multiples of this interval. Until then they can still commit, as in Kafka.
+   */
   readonly cleanupIntervalMs: () => number
 }
 
@@ -61,12 +65,12 @@ interface Entry {
   readonly transactionalId: string
   committed: Transaction | undefined
   planned: Transaction | undefined
-  /** Raised when plans were given up. */
+  /** Incremented whenever the planned state is discarded. */
   generation: number
   timer: DeadlineHandle<Entry> | undefined
 }
 
-/** A transaction whose partitions need the marker of its end. */
+/** A transaction whose commit or abort marker must be written to its partitions. */
 export interface Ending {
   readonly transactionalId: string
   readonly transaction: Transaction
@@ -79,7 +83,7 @@ export class TransactionMachine
   readonly #takeProducerId: TakeProducerId
   readonly #entries = new Map<string, Entry>()
   readonly #timers = new DeadlineHeap<Entry>()
-  /** Of which generation of plans a record is. */
+  /** The entry's generation at the time each record was planned. */
   readonly #generations = new WeakMap<TransactionRecord, number>()
   #endings: Array<Ending> = []
 
@@ -88,7 +92,7 @@ export class TransactionMachine
     this.#takeProducerId = takeProducerId
   }
 
-  /** What is committed. */
+  /** Returns the committed state of a transactional id. */
   get(transactionalId: string): Transaction | undefined {
     return this.#entries.get(transactionalId)?.committed
   }
@@ -99,7 +103,7 @@ export class TransactionMachine
     }
   }
 
-  /** Ends that were committed since the last call. */
+  /** Returns the transactions that have entered PrepareCommit or PrepareAbort in the log since the last call. */
   takeEndings(): ReadonlyArray<Ending> {
     const endings = this.#endings
     if (endings.length > 0) this.#endings = []
@@ -145,7 +149,7 @@ export class TransactionMachine
 
   replay({ transactionalId, value }: TransactionRecord, now: number): TransactionDecision {
     const entry = this.#entries.get(transactionalId)
-    assert(entry !== undefined, "a transactional id is known from the moment when its record is decided")
+    assert(entry !== undefined, "a transactional id must have an entry once its record is decided")
     entry.committed = value ?? undefined
     if (value === null && entry.planned === undefined) this.#entries.delete(transactionalId)
     this.#took(entry, now)
@@ -174,13 +178,13 @@ export class TransactionMachine
     return next === Number.POSITIVE_INFINITY ? undefined : next
   }
 
-  /** Aborts what has been open for too long. */
+  /** Aborts transactions that have timed out. */
   tick(now: number): TransactionDecision {
     const turn: TransactionTurn = new Turn(now)
     turn.divisible = true
     for (let entry = this.#timers.popExpired(now); entry !== undefined; entry = this.#timers.popExpired(now)) {
       entry.timer = undefined
-      // Its producer was faster by less than a round: what it asked for decides.
+      // The producer's request arrived just before the timeout and is not committed yet. The request takes precedence.
       if (entry.planned !== entry.committed || entry.planned?.state !== TransactionState.Ongoing) continue
       const aborted = fence(entry.planned, now, this.#takeProducerId)
       if (typeof aborted === "number") this.#arm(entry, now, now + ABORT_AGAIN_MS)
@@ -202,7 +206,8 @@ export class TransactionMachine
     const step = initialize(known?.planned, timeoutMs, expected, turn.now, this.#takeProducerId)
     if (typeof step === "number") return turn.answer(ticket, refuse(command, this.#told(known, step)))
     this.#plan(turn, known ?? this.#entry(transactionalId), step)
-    // An open transaction is aborted first. Its epoch was raised for nobody: the producer comes again for one of its own.
+    // An open transaction is aborted first. The bumped epoch is only for fencing, so the producer must retry to get its
+    // own.
     const errorCode = isEnding(step) ? ErrorCode.CONCURRENT_TRANSACTIONS : ErrorCode.NONE
     turn.answer(ticket, errorCode === ErrorCode.NONE ? answer(errorCode, step) : answer(errorCode))
   }
@@ -227,7 +232,7 @@ export class TransactionMachine
   #marked(turn: TransactionTurn, ticket: Ticket, { transactionalId, producerId, producerEpoch }: MarkedCommand): void {
     const entry = this.#entries.get(transactionalId)
     const ending = entry?.planned
-    // A marker of an earlier end, told of late, ends nothing.
+    // Ignore a late report about the markers of an earlier transaction.
     if (ending?.producerId === producerId && ending.producerEpoch === producerEpoch && isEnding(ending)) {
       this.#plan(turn, entry!, complete(ending, turn.now))
     }
@@ -244,7 +249,7 @@ export class TransactionMachine
     }
   }
 
-  /** Plans what a step says, or answers why there is none. */
+  /** Plans the new state from a transition, or returns its error code. */
   #follow(turn: TransactionTurn, entry: Entry | undefined, step: Step): ErrorCode {
     if (typeof step !== "number") {
       this.#plan(turn, entry!, step)
@@ -278,20 +283,20 @@ export class TransactionMachine
     else this.#arm(entry, now, now + ABORT_AGAIN_MS)
   }
 
-  /** `committed` has moved. */
+  /** Updates the pending markers and the timer after `committed` has changed. */
   #took(entry: Entry, now: number): void {
     const { committed, transactionalId } = entry
     if (committed !== undefined && isEnding(committed)) this.#endings.push({ transactionalId, transaction: committed })
     this.#arm(entry, now, 0)
   }
 
-  /** Sets the timer of an open transaction, not before `earliest`. */
+  /** Sets the timeout of an open transaction, to fire no sooner than `earliest`. */
   #arm(entry: Entry, now: number, earliest: number): void {
     if (entry.timer !== undefined) this.#timers.remove(entry.timer)
     entry.timer = undefined
     const { committed } = entry
     if (committed?.state !== TransactionState.Ongoing || committed.timeoutMs === NO_TIMEOUT) return
-    // It may have begun by another node's clock, which is ahead of this one's.
+    // The start time may come from another node whose clock is ahead of this one's.
     const startedAt = Math.min(committed.startedAt, now)
     const intervalMs = this.#config.cleanupIntervalMs()
     const cleanupAt = Math.ceil((startedAt + committed.timeoutMs) / intervalMs) * intervalMs

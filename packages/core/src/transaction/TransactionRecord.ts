@@ -1,7 +1,8 @@
 /**
- * The records of `__transaction_state`, byte for byte as Kafka writes them: the whole state of a transactional id, newest wins.
+ * Encodes and decodes the records of `__transaction_state`, byte for byte as Kafka does. Each record holds the whole
+ * state of a transactional id, and the newest one wins.
  *
- * Null is a forgotten id. The last epoch that its producer asked to be raised is not in the log, as in Kafka.
+ * A null value deletes the id. As in Kafka, `lastProducerEpoch` is not stored in the log.
  */
 import {
   decodeKey,
@@ -44,7 +45,10 @@ const encodeTransaction = (value: Transaction): Uint8Array =>
     clientTransactionVersion: value.clientVersion
   })
 
-/** undefined: a record of a kind that is not known here. Throws `ProtocolError` when the bytes are not what their type says. */
+/**
+ * Decodes a record, or returns undefined if its type is unknown. Throws `ProtocolError` if the bytes do not match their
+ * type.
+ */
 export const decodeTransactionRecord = (key: Uint8Array, value: Uint8Array | null): TransactionRecord | undefined => {
   if (keyType(key) !== TRANSACTION_KEY) return undefined
   const { transactionalId } = decodeKey(TransactionLogKey, key)

@@ -1,5 +1,5 @@
 /**
- * What can be read of transactions: their descriptions and their list. Nothing here changes anything.
+ * Read-only views of transactions: descriptions and listings.
  */
 import { NO_PARTITIONS, type PartitionSet } from "./PartitionSet.ts"
 import { type Transaction, TransactionState } from "./Transaction.ts"
@@ -11,7 +11,10 @@ export interface TransactionDescription extends Transaction {
   readonly partitions: PartitionSet
 }
 
-/** The two states of the coordinator's own are never committed, so that nobody sees them; as filters their names are known. */
+/**
+ * The states by name. Dead and PrepareEpochFence are never committed, so clients never see them, but they are valid in
+ * filters.
+ */
 const NAMES = new Map<string, TransactionState>(Object.entries(TransactionState))
 const stateName = (state: TransactionState): string =>
   Object.entries(TransactionState).find(([, value]) => value === state)?.[0] ?? "Unknown"
@@ -26,16 +29,16 @@ export const describeTransaction = (
   return { ...transaction, transactionalId, partitions, stateName: stateName(transaction.state) }
 }
 
-/** An empty filter lets everything through. */
+/** The filter for ListTransactions. An empty list matches everything. */
 export interface TransactionFilter {
   readonly states: ReadonlyArray<string>
   readonly producerIds: ReadonlyArray<number>
-  /** Only what has been open for longer; below 0: everything. */
+  /** Matches only transactions that have been open for longer than this. A negative value matches all. */
   readonly longerThanMs: number
   readonly matches: (transactionalId: string) => boolean
 }
 
-/** Names of states that Kafka does not have are told to the client, which asked with them. */
+/** Returns the names in a state filter that Kafka does not define. The response reports them to the client. */
 export const unknownStates = (states: ReadonlyArray<string>): ReadonlyArray<string> =>
   states.filter((name) => !NAMES.has(name))
 

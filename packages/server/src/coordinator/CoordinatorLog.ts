@@ -1,7 +1,8 @@
 /**
- * What a coordinator needs of its partition: to append batches that it built itself, and to read everything once.
+ * The log interface that a coordinator needs from its partition: appending its own batches, and reading the whole log
+ * once.
  *
- * A narrow port, so that a coordinator can be run on a log in memory.
+ * The interface is kept narrow so that a coordinator can also run on an in-memory log.
  */
 import type { BatchOrigin } from "@chronik-effect/core/coordinator/Decision.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
@@ -19,7 +20,7 @@ import type { AppendFailed } from "../replication/Append.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { type Read, StorageError } from "../storage/log/PartitionStore.ts"
 
-/** The log could not be read to its end: the coordinator does not serve from half a state. */
+/** The log could not be read to its end. The coordinator never serves from partial state. */
 export class CoordinatorLogUnreadable extends Data.TaggedError("CoordinatorLogUnreadable")<{
   readonly message: string
   readonly cause?: unknown
@@ -27,17 +28,17 @@ export class CoordinatorLogUnreadable extends Data.TaggedError("CoordinatorLogUn
 
 export interface CoordinatorLog {
   readonly name: string
-  /** Largest batch that the log takes. */
+  /** Returns the maximum batch size that the log accepts. */
   readonly batchBytesMax: () => number
   /** Completes when the batch is committed. The bytes must not change until then. */
   readonly append: (batch: Uint8Array, transactionVersion?: number) => Effect.Effect<unknown, AppendFailed>
-  /** Visits every committed record in order. Views given out die when `visit` returns. */
+  /** Visits every committed record in order. Views of a record are valid only until `visit` returns. */
   readonly replay: (visit: VisitRecord) => Effect.Effect<void, CoordinatorLogUnreadable>
-  /** Of the partition's leader: a later coordinator has a greater one. */
+  /** Returns the partition's leader epoch. A later coordinator has a higher one. */
   readonly leaderEpoch: () => number
 }
 
-/** `origin`: of records in a producer's transaction, its marker too. */
+/** A visitor for one record. `origin` is set for transactional records, including markers. */
 export type VisitRecord = (record: RecordReader, origin: BatchOrigin | undefined) => void
 
 const READ_BYTES = 4 * 1024 * 1024
@@ -52,7 +53,7 @@ export const partitionLog = (partition: Partition): CoordinatorLog => {
     leaderEpoch: () => partition.leaderEpoch,
     replay: Effect.fnUntraced(function* (visit) {
       let offset = partition.logStartOffset
-      // What is appended while loading comes from this coordinator only, which does not append before it has loaded.
+      // The end is fixed during loading: only this coordinator appends, and not until it has loaded.
       const end = partition.highWatermark
       while (offset < end) {
         const read = yield* readSome(partition, offset, end)
@@ -93,7 +94,7 @@ const readSome = (partition: Partition, offset: number, end: number): Effect.Eff
     )
   )
 
-/** Visits the records of whole batches. Throws when they do not parse: the bytes had a valid CRC, so this is a defect. */
+/** Visits the records of complete batches. Throws if they do not parse, which is a bug because their CRC was valid. */
 export const visitBatches = (name: string, bytes: Uint8Array, visit: VisitRecord): void => {
   for (let pos = 0; pos < bytes.length; pos += sizeInBytes(bytes, pos)) {
     const origin = isTransactional(bytes, pos) ? originAt(bytes, pos) : undefined

@@ -1,18 +1,19 @@
 /**
- * The shards of one kind of coordinator on this node: one for each led partition of the coordinator's topic that has
- * something to coordinate.
+ * The coordinator runtime. It manages this node's shards for one kind of coordinator: one shard for each partition of
+ * the coordinator topic that this node leads and that is in use.
  *
- * The topic is created when the first client asks for a coordinator. A shard exists from the moment when its partition
- * holds a record (at the start of the node, or of its leadership) or a key of its partition is asked for: an idle
- * partition costs nothing. When the partition moves or is deleted its shard is closed, and whoever waits is told.
+ * The topic is created when the first client looks up a coordinator. A shard is created at startup or on becoming
+ * leader if its partition has records, and otherwise on the first request for one of its keys, so an unused partition
+ * costs nothing. If the partition moves or is deleted, its shard is closed and waiting requests get an error.
  *
- * With peers a shard lives where the partition's leader is, and loads once that leader's own epoch is committed: before, it does not
- * know what its predecessors had committed (replication rule 23). While the node is out of reach of the controller its shards answer nobody:
- * others may have taken over, and a process that slept would tell committed offsets of long ago. When it is back they load anew, so that
- * members who were refused meanwhile have a whole session to come.
+ * In a cluster, a shard runs on the partition's leader. It loads only after the leader's own epoch is committed,
+ * because until then the leader does not know what its predecessors committed (replication rule 23). While the node
+ * cannot reach the controller, its shards reject all requests: another node may have taken over, and a process that was
+ * paused would return stale offsets. When the node reconnects, these shards reload, so that the rejected members get a
+ * full session timeout to come back.
  *
- * The order of subscription matters: `Partitions` applies a change of the metadata before this does, so a partition that
- * is looked up here is the one that the change made.
+ * The subscription order matters: `Partitions` applies a metadata change before this module does, so a lookup here
+ * finds the updated partition.
  */
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
@@ -28,7 +29,7 @@ import { Partitions } from "../replication/Partitions.ts"
 import { partitionLog } from "./CoordinatorLog.ts"
 import { type CoordinatorKind, CoordinatorShard } from "./CoordinatorShard.ts"
 
-/** How long a client that asks for its coordinator waits for the topic to be made. */
+/** How long a coordinator lookup waits for the topic to be created. */
 const TOPIC_PATIENCE_MS = 2_000
 
 interface Held<Machine, Command, Record, Response> {
@@ -38,15 +39,17 @@ interface Held<Machine, Command, Record, Response> {
 }
 
 export interface CoordinatorRuntime<Machine, Command, Record, Response> {
-  /** NONE once the coordinator's topic exists and serves on this node; it is made if need be. */
+  /**
+   * Returns NONE once the coordinator topic exists and is being served on this node. Creates the topic if necessary.
+   */
   readonly ready: Effect.Effect<ErrorCode>
-  /** The shard of a key, or the code that says why it is not here. */
+  /** Returns the shard for a key, or the error code for why it is not available on this node. */
   readonly shardOf: (key: string) => CoordinatorShard<Machine, Command, Record, Response> | ErrorCode
-  /** The same by the number of its partition. */
+  /** Like `shardOf`, but by partition number. */
   readonly shardAt: (partition: number) => CoordinatorShard<Machine, Command, Record, Response> | ErrorCode
-  /** Those that exist, in order of their partitions. */
+  /** Returns the existing shards, in partition order. */
   readonly shards: () => ReadonlyArray<CoordinatorShard<Machine, Command, Record, Response>>
-  /** The node that leads the key's partition; -1 while nobody does or the topic does not exist. */
+  /** Returns the node that leads the key's partition, or -1 if there is no leader or the topic does not exist. */
   readonly leaderOf: (key: string) => number
 }
 
@@ -100,7 +103,7 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
   return runtime
 })
 
-/** `CoordinatorTopics` of core says how. */
+/** Placeholder settings. Core's `CoordinatorTopics` supplies the real ones. */
 const AS_IT_IS_MADE = { numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }
 
 const ensureTopic = Effect.fnUntraced(function* (
@@ -110,9 +113,9 @@ const ensureTopic = Effect.fnUntraced(function* (
 ) {
   if (metadata.image().topic(topic) === undefined) {
     const made = yield* createTopic(metadata, { name: topic, ...AS_IT_IS_MADE }, TOPIC_PATIENCE_MS)
-    // Another node may have been first.
+    // Another node may have created it first.
     if (Result.isFailure(made) && made.failure.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) {
-      yield* Effect.logWarning(`The topic ${topic} could not be created: ${made.failure.message}`)
+      yield* Effect.logWarning(`Cannot create the topic ${topic}: ${made.failure.message}`)
       return ErrorCode.COORDINATOR_NOT_AVAILABLE
     }
   }
@@ -129,7 +132,7 @@ class Hosting<Machine, Command, Record, Response> {
   readonly #partitions: Partitions["Service"]
   readonly #makeShard: (partition: Partition) => CoordinatorShard<Machine, Command, Record, Response>
   readonly #held = new Map<number, Held<Machine, Command, Record, Response>>()
-  /** Shards that have refused somebody since the controller was lost. */
+  /** The shards that have rejected a request since the node lost contact with the controller. */
   readonly #silent = new Set<number>()
   #closed = false
 
@@ -163,7 +166,7 @@ class Hosting<Machine, Command, Record, Response> {
 
   shardOf(key: string): CoordinatorShard<Machine, Command, Record, Response> | ErrorCode {
     const image = this.#image()
-    // The answer that makes a client ask where its coordinator is, which is what makes the topic.
+    // This error makes the client look up its coordinator, which creates the topic.
     if (image === undefined) return ErrorCode.NOT_COORDINATOR
     return this.shardAt(coordinatorPartition(key, image.partitions.length))
   }
@@ -177,10 +180,11 @@ class Hosting<Machine, Command, Record, Response> {
       this.#silent.add(number)
       return ErrorCode.NOT_COORDINATOR
     }
-    // What the shard before it wrote may still be on its way to a quorum: loaded now, the next one would never hear of it.
+    // The previous shard's writes may still be replicating. A new shard that loaded now would miss them.
     const isWhole = partition === undefined || partition.highWatermark >= partition.logEndOffset
     if (!isWhole && (!this.#held.has(number) || this.#silent.has(number))) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-    // Only when the next one begins at once: nobody may ever ask again, and sessions and transactions must still end.
+    // Close the old shard only when the new one can start at once: there may be no further request, and sessions and
+    // transactions must still time out.
     if (this.#silent.has(number)) this.#close(number, ErrorCode.NOT_COORDINATOR)
     return this.#shard(image, number) ?? ErrorCode.NOT_COORDINATOR
   }
@@ -189,7 +193,7 @@ class Hosting<Machine, Command, Record, Response> {
     return [...this.#held].sort(([a], [b]) => a - b).map(([, { shard }]) => shard)
   }
 
-  /** Partitions that hold records have members whose sessions must run, and groups that must be listed. */
+  /** Starts the shards of all non-empty partitions, so that their sessions can time out and their groups are listed. */
   startAll(): void {
     const image = this.#image()
     if (image === undefined) return
@@ -221,7 +225,10 @@ class Hosting<Machine, Command, Record, Response> {
     for (const number of [...this.#held.keys()]) this.#close(number, errorCode)
   }
 
-  /** Forgotten first: whoever is told that it has closed may ask again within this call, and the next shard is his and everybody's. */
+  /**
+   * Removes the shard before closing it. A caller that is notified may retry within this call, and the shard that it
+   * creates must stay registered.
+   */
   #close(number: number, errorCode: ErrorCode): void {
     const held = this.#held.get(number)
     this.#held.delete(number)

@@ -1,18 +1,21 @@
 /**
- * One coordinator machine with its partition of the coordinator's topic: loads it, asks it, persists what it decides.
+ * A coordinator shard: one state machine and its partition of the coordinator topic. The shard loads the state machine,
+ * passes requests to it, and persists its decisions.
  *
- * The shard's fiber is the machine's only user. It takes everything that its mailbox holds, lets the machine decide it in
- * order, appends all records as one batch, replays them once they are committed and only then answers. Requests that
- * arrive meanwhile are the next round. Reads see what is committed: they run after the round in which they were taken.
+ * Only the shard's fiber uses the state machine. In each round, it takes the messages from its mailbox, has the state
+ * machine decide them in order, appends all records as one batch, replays them once they are committed, and only then
+ * responds. Requests that arrive in the meantime form the next round. Reads run at the end of their round, so they see
+ * only committed state.
  *
- * Time is one deadline in the node's `Deadlines`, whatever the number of members: when it passes the fiber is woken. The
- * machine's clock is the wall clock at the shard's start plus monotonic time since, so that a jump of the wall clock ends
- * nobody's session.
+ * The shard has one entry in the node's `Deadlines`, regardless of the number of members, and its expiry wakes the
+ * fiber. The state machine's clock is the wall clock at startup plus the monotonic time since then, so a jump in the
+ * wall clock does not expire any session.
  *
- * When the machine or the log fails, whoever waits is answered, and the fiber starts again by loading; what was not in the
- * log is lost, which costs clients a retry. A shard that is closed answers everybody and ends.
+ * If the state machine or the log fails, all waiting requests get an error, and the fiber restarts and reloads. State
+ * that was not in the log is lost, which costs clients a retry. Closing a shard fails all waiting requests and stops
+ * the fiber.
  *
- * Not here: which shards exist and who leads them (`CoordinatorRuntime`).
+ * `CoordinatorRuntime` decides which shards exist on this node.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import {
@@ -32,21 +35,21 @@ import { supervise } from "../actor/Supervisor.ts"
 import type { AppendFailed } from "../replication/Append.ts"
 import type { CoordinatorLog } from "./CoordinatorLog.ts"
 
-/** What makes a shard one of groups, or of transactions. */
+/** The parts of a shard that differ between the group coordinator and the transaction coordinator. */
 export interface CoordinatorKind<Machine, Command, Record, Response> {
   readonly makeMachine: () => Machine & CoordinatorMachine<Command, Record, Response>
-  /** What must be there before the machine serves what it has loaded. */
+  /** Runs after loading, before the state machine serves requests. */
   readonly prepare: (machine: Machine) => Effect.Effect<void>
   readonly encode: (record: Record) => Encoded
-  /** Of a record that belongs to a producer's transaction: a decision with such records makes a batch of its own. */
+  /** Returns the producer of a transactional record. A decision with such records gets its own batch. */
   readonly originOf?: (record: Record) => BatchOrigin | undefined
-  /** undefined: a record that is none of the machine's business. */
+  /** Decodes a record, or returns undefined if the state machine does not use it. */
   readonly decode: (key: Uint8Array, value: Uint8Array | null, origin?: BatchOrigin) => Record | undefined
-  /** Called with each record that is committed, in their order; not while loading. */
+  /** Called for each committed record, in order. Not called during loading. */
   readonly committed?: (record: Record) => void
-  /** After each commit, and when all is loaded: takes what the machine wants done outside of it. */
+  /** Called after each commit and after loading, to start any external work that the state machine has requested. */
   readonly moved?: (machine: Machine, log: CoordinatorLog) => void
-  /** What a command is answered that never reached the machine. */
+  /** Returns the error response for a command that never reached the state machine. */
   readonly refusal: (command: Command, errorCode: ErrorCode) => Response
 }
 
@@ -67,7 +70,7 @@ interface Encoded {
 
 interface Decided<Command, Record, Response> {
   readonly ticket: Ticket
-  /** undefined: what expired, or what loading found. */
+  /** Undefined if the decision came from a timeout or from loading. */
   readonly command: Command | undefined
   readonly decision: Decision<Record, Response>
   readonly encoded: ReadonlyArray<Encoded>
@@ -75,16 +78,16 @@ interface Decided<Command, Record, Response> {
   readonly bytes: number
 }
 
-/** Asks that wait for the fiber; each comes from another connection, or from one that pipelines. */
+/** The maximum number of requests waiting for the fiber. Each comes from a different connection or is pipelined. */
 const MAILBOX_MAX = 16_384
-/** Messages of one round: bounds the time for which the machine keeps the loop. */
+/** The maximum number of messages per round, which bounds how long the state machine blocks the event loop. */
 const ROUND_MAX = 1_024
-/** How long a request waits for a shard that loads, before its client is told to come again. */
+/** How long a request waits for a loading shard before the client is told to retry. */
 const LOADING_PATIENCE_MS = 250
-/** Between two attempts to load; doubles each time. */
+/** The backoff between load attempts, which doubles each time. */
 const RELOAD_MS_MIN = 50
 const RELOAD_MS_MAX = 1_000
-/** Length fields, deltas and the like of one record. */
+/** The allowance for one record's length fields and deltas. */
 const RECORD_OVERHEAD_BYTES = 40
 const BATCH_OVERHEAD_BYTES = 61
 
@@ -103,7 +106,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   #round: ReadonlyArray<Message<Machine, Command, Response>> = []
   #deadline: Deadline | undefined
   #deadlineAt = Number.POSITIVE_INFINITY
-  /** Records that could not be understood while loading. */
+  /** The number of unrecognized records that were skipped during loading. */
   skipped = 0
 
   constructor(
@@ -118,7 +121,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#now = now
   }
 
-  /** Requests that wait for an answer, parked ones included. */
+  /** The number of requests waiting for a response, including delayed ones. */
   get waiting(): number {
     return this.#waiting.size + Queue.sizeUnsafe(this.#mailbox)
   }
@@ -128,7 +131,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       {
         name: `coordinator ${this.log.name}`,
         part: "coordinators",
-        waits: { queue: "requests of groups", deferred: "its records to be committed" },
+        waits: { queue: "group requests", deferred: "its records to be committed" },
         mailbox: () => Queue.sizeUnsafe(this.#mailbox),
         restart: "always",
         onDown: () => this.#reset(ErrorCode.COORDINATOR_NOT_AVAILABLE)
@@ -150,12 +153,12 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     })
   }
 
-  /** A command whose answer nobody needs. Never waits. */
+  /** Sends a command without waiting for its response. */
   tell(command: Command): void {
     this.#offer({ _tag: "Tell", command })
   }
 
-  /** Looks at what is committed. */
+  /** Reads the committed state. */
   read<A>(look: (machine: Machine) => A, refuse: (errorCode: ErrorCode) => A): Effect.Effect<A> {
     return Effect.suspend(() => {
       const refused = this.#refused()
@@ -174,9 +177,9 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     })
   }
 
-  /** The coordinator moves or stops: everybody is answered, the fiber ends. */
+  /** Closes the shard because the coordinator is moving or stopping. All waiting requests fail, and the fiber ends. */
   close(errorCode: ErrorCode): void {
-    assert(errorCode !== ErrorCode.NONE, "a coordinator closes with an error")
+    assert(errorCode !== ErrorCode.NONE, "a coordinator must be closed with an error code")
     if (this.#closed !== ErrorCode.NONE) return
     this.#closed = errorCode
     this.#reset(errorCode)
@@ -186,7 +189,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
 
   #refused(): ErrorCode {
     if (this.#closed !== ErrorCode.NONE) return this.#closed
-    // Told to clients in the one way that makes all of them come again a little later.
+    // This is the only error code that makes all clients back off and retry.
     return Queue.sizeUnsafe(this.#mailbox) >= MAILBOX_MAX ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NONE
   }
 
@@ -201,7 +204,10 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     )
   }
 
-  /** It may have closed since it was asked whether it refuses: from then on nobody reads its mailbox. */
+  /**
+   * Queues a message, or rejects it if the shard has closed since the caller checked, because the mailbox is no longer
+   * read.
+   */
   #offer(message: Message<Machine, Command, Response>): void {
     if (this.#closed === ErrorCode.NONE) Queue.offerUnsafe(this.#mailbox, message)
     else this.#refuse(message, this.#closed)
@@ -221,7 +227,10 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#round = []
   })
 
-  /** An unreadable log is no defect of the coordinator. It tries until the log is readable; undefined if it closes first. */
+  /**
+   * Loads the log, retrying while it is unreadable, since that is not a bug in the coordinator. Returns undefined if
+   * the shard closes first.
+   */
   readonly #loadWhenReadable = Effect.fnUntraced(
     { self: this },
     function* (this: CoordinatorShard<Machine, Command, Record, Response>) {
@@ -300,7 +309,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     return { ticket, command, decision, encoded, origin, bytes }
   }
 
-  /** Appends what was decided, in as few batches as the log takes, and answers. One batch unless it grew too large. */
+  /** Appends the decisions in as few batches as the size limit allows, usually one, and sends their responses. */
   readonly #persist = Effect.fnUntraced(
     { self: this },
     function* (
@@ -311,7 +320,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       const room = this.log.batchBytesMax() - BATCH_OVERHEAD_BYTES
       const holds = (at: number) => machine.holds?.(decided[at]!.decision) ?? true
       let from = 0
-      // Answering may close the shard.
+      // Sending a response may close the shard.
       while (from < decided.length && this.#closed === ErrorCode.NONE) {
         if (!holds(from)) {
           this.#lost(machine, [decided[from++]!], ErrorCode.COORDINATOR_NOT_AVAILABLE)
@@ -329,7 +338,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
           continue
         }
         const outcome = bytes > room ? ErrorCode.MESSAGE_TOO_LARGE : yield* this.#append(part)
-        // A closed shard has answered everybody, and its machine is dead.
+        // A closed shard has already failed all requests and discarded its state machine.
         if (this.#closed !== ErrorCode.NONE) return
         if (outcome === ErrorCode.NONE) this.#committed(machine, part)
         else this.#lost(machine, part, outcome)
@@ -337,7 +346,10 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     }
   )
 
-  /** One decision in several batches. What is in the log when one of them fails is replayed, the rest is lost. */
+  /**
+   * Writes one decision as several batches. If a batch fails, the earlier ones stay applied and the remaining records
+   * are rejected.
+   */
   readonly #persistDivided = Effect.fnUntraced(
     { self: this },
     function* (
@@ -396,7 +408,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
         this.#kind.committed?.(record)
       }
     }
-    // Answering resumes the waiters at once: only now is the machine's state complete.
+    // Sending resumes the waiters synchronously, so do it only after the state is fully updated.
     this.#send(answers)
     this.#kind.moved?.(machine, this.log)
   }
@@ -426,7 +438,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
 
   #schedule(machine: CoordinatorMachine<Command, Record, Response>): void {
     const at = machine.nextDeadline() ?? Number.POSITIVE_INFINITY
-    // A deadline that moved away is left standing: the fiber wakes once for nothing instead of moving it at each heartbeat.
+    // If the deadline moved later, keep the timer: one spurious wakeup is cheaper than moving it on every heartbeat.
     if (at >= this.#deadlineAt) return
     this.#unschedule()
     this.#deadlineAt = at
@@ -450,11 +462,11 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     }
   }
 
-  /** Forgets the machine and answers everybody who waited for it. */
+  /** Discards the state machine and fails all requests that were waiting for it. */
   #reset(errorCode: ErrorCode): void {
     this.#unschedule()
     const loaded = this.#loaded
-    // Who waits for a load that has failed waits for the next one.
+    // Requests that were waiting for a failed load keep waiting for the next one.
     if (this.#machine !== undefined) this.#loaded = Deferred.makeUnsafe<void>()
     this.#machine = undefined
     const round = this.#round
@@ -471,7 +483,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
 
 const bytesOf = ({ key, value }: Encoded): number => key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES
 
-/** What a client of a coordinator is told when the log refused its records, in words that make it do the right thing. */
+/** Maps an append error to the coordinator error code that makes clients react correctly. */
 const coordinatorError = (errorCode: ErrorCode): ErrorCode => {
   switch (errorCode) {
     case ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:

@@ -1,5 +1,6 @@
 /**
- * The steps of a data directory from each format that can be opened to the next one (`storage/directory/Migration`).
+ * The migration steps that upgrade a data directory from each supported format to the next
+ * (`storage/directory/Migration`).
  */
 import { Effect } from "effect"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"

@@ -1,9 +1,9 @@
 /**
- * The group coordinator of this node: group membership and committed offsets of all groups whose partition of
- * `__consumer_offsets` it leads.
+ * This node's group coordinator. It manages the membership and committed offsets of all groups whose
+ * `__consumer_offsets` partition this node leads.
  *
- * Wires the group machine (`core/group`) into a `CoordinatorRuntime`, with what surrounds it: the broker's configuration,
- * random member ids, the periodic search for expired offsets, and the end of offsets whose topic was deleted.
+ * It connects the group state machine (`core/group`) to a `CoordinatorRuntime`, and supplies the broker configuration,
+ * random member ids, the periodic offset expiration check, and the removal of offsets for deleted topics.
  */
 
 import { uuidFromBytes } from "@chronik-effect/core/base/Uuid.ts"
@@ -55,7 +55,7 @@ type EndOfTransaction = Omit<EndTransactionCommand, "_tag" | "producer"> & Produ
 
 export const OFFSETS_TOPIC = "__consumer_offsets"
 
-/** Where the coordinator of a key is. */
+/** The address of the coordinator for a key. */
 export interface CoordinatorLocation {
   readonly errorCode: ErrorCode
   readonly nodeId: number
@@ -63,12 +63,12 @@ export interface CoordinatorLocation {
   readonly port: number
 }
 
-/** Something that was read, or the code that says why not. */
+/** The result of a read: a value or an error code. */
 export type Looked<A> =
   | { readonly errorCode: typeof ErrorCode.NONE; readonly value: A }
   | { readonly errorCode: Exclude<ErrorCode, typeof ErrorCode.NONE>; readonly value?: undefined }
 
-/** OffsetFetch v9+: null and -1 of one that is no member. */
+/** The member that fetches offsets (OffsetFetch v9+). A non-member sends null and -1. */
 export interface OffsetReader {
   readonly memberId: string | null
   readonly memberEpoch: number
@@ -77,41 +77,47 @@ export interface OffsetReader {
 export class GroupCoordinator extends Context.Service<
   GroupCoordinator,
   {
-    /** Where the group's coordinator is for clients of that listener; the first call makes `__consumer_offsets`. */
+    /** Finds the group's coordinator address for clients of `listener`. The first call creates `__consumer_offsets`. */
     readonly find: (groupId: string, listener?: string) => Effect.Effect<CoordinatorLocation>
     /**
-     * Asks the group's machine. Completes when its records are committed, or for a parked JoinGroup or SyncGroup when the
-     * group has got so far. Refusals are answers: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS and the like.
+     * Sends a command to the group's state machine. Completes when its records are committed or, for a waiting
+     * JoinGroup or SyncGroup, when the rebalance reaches that point. Errors such as NOT_COORDINATOR and
+     * COORDINATOR_LOAD_IN_PROGRESS are returned in the result.
      */
     readonly ask: <C extends GroupCommand & { readonly groupId: string }>(
       command: C
     ) => Effect.Effect<Extract<GroupResult, { readonly _tag: C["_tag"] }>>
-    /** Ends a producer's transaction among the offsets of one partition of the topic. NONE when that is committed. */
+    /**
+     * Ends a producer's transaction in one `__consumer_offsets` partition. Returns NONE once the marker is committed.
+     */
     readonly endTransaction: (partition: number, end: EndOfTransaction) => Effect.Effect<ErrorCode>
-    /** Of a classic group, or why there is none to describe. */
+    /** Describes a classic group, or returns the reason why there is no such group. */
     readonly describe: (groupId: string) => Effect.Effect<Looked<GroupDescription | { readonly missing: string }>>
-    /** Of a group of the consumer protocol; carries its own error when there is none. */
+    /** Describes a consumer group. If there is no such group, the description carries the error. */
     readonly describeConsumer: (groupId: string) => Effect.Effect<Looked<ConsumerGroupDescription>>
     readonly list: (
       states: ReadonlyArray<string>,
       types: ReadonlyArray<string>
     ) => Effect.Effect<Looked<ReadonlyArray<GroupListing>>>
-    /** Each group of this node in a line, with its lag; groups of a shard that loads are left out. See `summarizeGroups`. */
+    /** Summarizes this node's groups with their lag, omitting shards that are still loading. See `summarizeGroups`. */
     readonly summarize: (
       endOf: (topic: string, partition: number) => number | undefined
     ) => Effect.Effect<ReadonlyArray<GroupSummary>>
-    /** `topics` null: everything that the group has committed. A member of the consumer protocol says who it is. */
+    /**
+     * Returns the committed offsets for `topics`, or for all topics if it is null. A consumer group member identifies
+     * itself in `reader`.
+     */
     readonly fetchOffsets: (
       groupId: string,
       topics: ReadonlyArray<OffsetsOfTopic> | null,
       requireStable: boolean,
       reader?: OffsetReader
     ) => Effect.Effect<Looked<ReadonlyArray<FetchedTopic>>>
-    /** The unique part of a new member's id. */
+    /** Generates the unique part of a new classic member's id. */
     readonly uuid: () => string
-    /** The same in Kafka's text form, which is the whole id of a member of the consumer protocol. */
+    /** Generates a UUID in Kafka's text form, which is the whole id of a consumer group member. */
     readonly kafkaUuid: () => string
-    /** Requests that wait for an answer; zero when idle. */
+    /** Returns the number of requests waiting for a response, which is zero when idle. */
     readonly waiting: () => number
   }
 >()("chronik/GroupCoordinator") {
@@ -122,7 +128,7 @@ export class GroupCoordinator extends Context.Service<
     )
 }
 
-/** What of the broker's configuration groups obey. */
+/** Extracts the group settings from the broker configuration. */
 export const groupConfig = (broker: BrokerConfig): GroupConfig => ({
   initialRebalanceDelayMs: broker.integer("group.initial.rebalance.delay.ms"),
   sessionTimeoutMsMin: broker.integer("group.min.session.timeout.ms"),
@@ -132,16 +138,19 @@ export const groupConfig = (broker: BrokerConfig): GroupConfig => ({
   offsetsRetentionMs: broker.integer("offsets.retention.minutes") * 60_000
 })
 
-/** A classic group writes itself down when its members know their parts, a consumer group when a new distribution is made. */
+/**
+ * Logs a rebalance event. A classic group writes its record when the assignment is complete, and a consumer group when
+ * it computes a new target.
+ */
 const tellRebalance = (events: EventLog, { _tag, groupId: group, value }: GroupRecord): void => {
   if (value === null) return
   if (_tag === "GroupMetadata" && value.members.length > 0) {
     const members = value.members.length === 1 ? "1 member" : `${value.members.length} members`
-    events.add("rebalanced", `Group ${group} shares its partitions anew: generation ${value.generation}, ${members}.`, {
+    events.add("rebalanced", `Group ${group} rebalanced: generation ${value.generation}, ${members}.`, {
       group
     })
   } else if (_tag === "ConsumerGroupTargetAssignmentMetadata") {
-    const text = `Group ${group} shares its partitions anew: epoch ${value.assignmentEpoch}.`
+    const text = `Group ${group} rebalanced: epoch ${value.assignmentEpoch}.`
     events.add("rebalanced", text, { group })
   }
 }
@@ -252,7 +261,7 @@ const listAll = Effect.fnUntraced(function* (
       (machine) => ({ errorCode: ErrorCode.NONE, value: listGroups(machine, states, types) }),
       unseen
     )
-    // Half a list would look like deleted groups.
+    // Fail the whole request, because a partial list would look as if groups had been deleted.
     if (listed.value === undefined) return listed
     for (const group of listed.value) groups.push(group)
   }
@@ -302,7 +311,10 @@ export const locate = (
   return { errorCode, nodeId: broker.nodeId, host: broker.endpoint.host, port: broker.endpoint.port }
 }
 
-/** One deadline for all that a node coordinates, set anew each time with the interval as it then is. */
+/**
+ * Runs a task periodically with one deadline for the whole node. The interval is read again before each run is
+ * scheduled.
+ */
 export const periodically = Effect.fnUntraced(function* (
   deadlines: Deadlines["Service"],
   interval: () => number,

@@ -1,7 +1,7 @@
 /**
- * What groups of the consumer protocol see of this node: its topics and who may know of them, its configuration and each
- * group's own, regular expressions. A look at the metadata as it is when the machine asks; nothing is kept but what was computed from the
- * broker's configuration, for as long as that stays the same.
+ * Builds the environment for consumer groups on this node: topics and their permissions, broker and group
+ * configuration, and regular expressions. Each call reads the current metadata. Only values computed from the broker
+ * configuration are cached, until it changes.
  */
 import { type ConsumerGroupSettings, consumerGroupSettings } from "@chronik-effect/core/config/GroupConfig.ts"
 import type {
@@ -51,13 +51,13 @@ interface BrokerValues {
   readonly migrationPolicy: MigrationPolicy
 }
 
-/** Every heartbeat asks for them, and the configuration is text. */
+/** Caches the parsed broker settings, because every heartbeat needs them and configs are stored as text. */
 const brokerValues = (metadata: MetadataStore["Service"]): (() => BrokerValues) => {
   let of = metadata.brokerConfig()
   const compute = (): BrokerValues => ({
     settings: consumerGroupSettings(undefined, of),
     membersMax: of.integer("group.consumer.max.size"),
-    // The definitions of both keys let no other values through.
+    // The casts are safe: the definitions of both keys allow no other values.
     assignors: of.list("group.consumer.assignors") as ReadonlyArray<AssignorName>,
     migrationPolicy: of.text("group.consumer.migration.policy") as MigrationPolicy
   })

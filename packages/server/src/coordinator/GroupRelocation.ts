@@ -1,10 +1,10 @@
 /**
- * Steps of the data directory's format that bring groups to where Kafka's rule has them.
+ * The data directory migration that moves groups to the partitions that Kafka's mapping assigns them to.
  *
- * Format 2 kept half of all groups in another partition of `__consumer_offsets`. The first step copies them; when the format
- * says that the copies count, the second one ends what is in the old places. What is copied, and why a crash anywhere is
- * harmless, is `core/group/Relocation`'s business. The whole state of the moved groups is held in memory meanwhile, as the
- * coordinators will hold it right after.
+ * Format 2 stored half of all groups in a different `__consumer_offsets` partition. The first step copies them. Once
+ * the format version records that the copies apply, the second step deletes the originals. `core/group/Relocation`
+ * explains what is copied and why a crash at any point is safe. The state of all moved groups is held in memory during
+ * the migration, as it will be in the coordinators afterwards.
  */
 import {
   coordinatorPartition,
@@ -18,7 +18,7 @@ import { Partitions } from "../replication/Partitions.ts"
 import { type CoordinatorLog, partitionLog } from "./CoordinatorLog.ts"
 import { OFFSETS_TOPIC } from "./GroupCoordinator.ts"
 
-/** Length fields, deltas and the like of one record, and the batch's header. */
+/** The allowances for one record's length fields and deltas, and for the batch header. */
 const RECORD_OVERHEAD_BYTES = 40
 const BATCH_OVERHEAD_BYTES = 61
 

@@ -1,8 +1,9 @@
 /**
- * Fresh producer ids, unique across the cluster. The node takes them from blocks that it allocates through the metadata log; a block
- * that a crash leaves half used is lost, never handed out twice.
+ * Allocates producer ids that are unique across the cluster. The node reserves them in blocks through the metadata log.
+ * After a crash, the rest of a block is lost, so no id is ever issued twice.
  *
- * Whoever may not wait (`takeNow`) gets one of those at hand, and the next block is asked for before they run out.
+ * `takeNow` serves callers that cannot wait. It returns an id from a reserved block, and requests the next block before
+ * the ids run out.
  */
 import { firstProducerId } from "@chronik-effect/core/metadata/ProducerIds.ts"
 import { Context, Effect, Layer, Semaphore } from "effect"
@@ -10,7 +11,7 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import type { MetadataError } from "../metadata/MetadataState.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 
-/** As many ids as Kafka's controller hands to a broker at once. */
+/** The block size, the same as Kafka's controller uses. */
 const BLOCK_IDS = 1000
 const RESERVE_IDS = 100
 
@@ -23,9 +24,9 @@ export class ProducerIds extends Context.Service<
   ProducerIds,
   {
     readonly take: Effect.Effect<number, MetadataError>
-    /** Completes when ids are at hand. */
+    /** Completes when ids are available. */
     readonly stocked: Effect.Effect<void, MetadataError>
-    /** -1: none is at hand, there will be some in a moment. */
+    /** Returns an id without waiting, or -1 if none is available yet. More are then requested in the background. */
     readonly takeNow: () => number
   }
 >()("chronik/ProducerIds") {
@@ -52,16 +53,16 @@ export class ProducerIds extends Context.Service<
         const result = yield* store.propose({ _tag: "AllocateProducerIds", nodeId, count: BLOCK_IDS })
         if (result._tag !== "ProducerIds") {
           return yield* Effect.die(
-            new Error(`the metadata log answered an allocation of producer ids with ${result._tag}`)
+            new Error(`unexpected result ${result._tag} from the metadata log for a producer id allocation`)
           )
         }
         const next = firstProducerId(store.image().clusterId) + result.first
         blocks.push({ next, end: next + result.count })
       })
-      /** Nobody waits for it: without a leader of the metadata log the next one who needs an id asks again. */
+      /** Refills in the background. If the metadata log has no leader, the next caller that needs an id tries again. */
       const fill = Effect.ensuring(
         Effect.catch(allocate.pipe(oneAtATime.withPermits(1)), (error) =>
-          Effect.logDebug(`No producer ids could be allocated ahead: ${error.message}`)
+          Effect.logDebug(`Cannot preallocate producer ids: ${error.message}`)
         ),
         Effect.sync(() => {
           isFilling = false

@@ -1,9 +1,10 @@
 /**
- * Regular expressions of clients: RE2's syntax, matched in linear time, as Kafka's coordinator takes them.
+ * Compiles the regular expressions that clients send. As in Kafka's coordinator, they use RE2 syntax and match in
+ * linear time.
  *
- * The expressions come over the wire, so that JavaScript's own engine, which can be made to run for hours, is out of the
- * question. The library is loaded when the first expression comes: a node whose groups name their topics never pays for it.
- * `compile` is synchronous, since the group machine is; who may need it awaits `load` first.
+ * JavaScript's own engine is not an option for untrusted patterns, because it can be made to run for hours. The library
+ * is loaded on first use, so a node whose groups subscribe only by name never loads it. `compile` is synchronous
+ * because the group state machine is, so callers must await `load` first.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Effect } from "effect"
@@ -14,13 +15,16 @@ export interface Matcher {
   readonly matches: (text: string) => boolean
 }
 
-/** Longer ones are no expression for topic names; compiling costs time and memory by the length. */
+/** No realistic topic pattern is longer, and the time and memory for compiling grow with the length. */
 const PATTERN_LENGTH_MAX = 4_096
 
 export interface RegularExpressions {
-  /** Completes when `compile` may be called. A package that is not whole is a defect. */
+  /**
+   * Loads the library, after which `compile` can be called. A missing library means a broken installation and is a
+   * defect.
+   */
   readonly load: Effect.Effect<void>
-  /** `reason`: why it is not a regular expression. */
+  /** Compiles a pattern. `reason` says why it is invalid. */
   readonly compile: (pattern: string) => Matcher | { readonly reason: string }
 }
 
@@ -35,7 +39,7 @@ export const makeRegularExpressions = (): RegularExpressions => {
   return {
     load: Effect.suspend(() => (library === undefined ? loadLibrary : Effect.void)),
     compile: (pattern) => {
-      assert(library !== undefined, "the library of regular expressions is loaded before it is used")
+      assert(library !== undefined, "the regular expression library must be loaded before it is used")
       return compile(library, pattern)
     }
   }
@@ -47,9 +51,9 @@ const compile = (library: typeof RE2JS, pattern: string): Matcher | { readonly r
     const compiled = library.compile(pattern)
     return { matches: (text) => compiled.matches(text) }
   } catch (error) {
-    // The library's own errors are about the expression; anything else is a defect of ours or its.
+    // The library's own errors describe an invalid pattern. Any other error is a bug, here or in the library.
     if (!(error instanceof Error) || !error.name.startsWith("RE2JS")) throw error
-    // `error parsing regexp: missing closing ): `(``: Kafka tells the part in the middle.
+    // The message looks like "error parsing regexp: missing closing ): `(`". Kafka reports only the middle part.
     return { reason: error.message.replace(/^error parsing regexp: /, "").replace(/: `[\s\S]*`$/, "") }
   }
 }

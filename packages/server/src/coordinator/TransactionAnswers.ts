@@ -1,5 +1,5 @@
 /**
- * What this node answers when another one asks about transactions, and what it asks itself where it is the one to ask.
+ * Handles transaction requests from other nodes, and the same requests from this node if it is the coordinator.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TransactionQuestion } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -16,7 +16,7 @@ export type CoordinatorQuestion = Exclude<TransactionQuestion, { readonly _tag: 
 const partitionsOf = ({ topics }: TransactionQuestion) =>
   topics.flatMap(({ name: topic, partitions }) => partitions.map((partition) => ({ topic, partition })))
 
-/** The transaction's coordinator on this node answers. */
+/** Handles a request with this node's transaction coordinator. */
 export const answerOfCoordinator = (
   coordinator: TransactionCoordinator["Service"],
   question: CoordinatorQuestion

@@ -1,8 +1,10 @@
 /**
- * The transaction coordinator of this node: all transactional ids whose partition of `__transaction_state` it leads.
+ * This node's transaction coordinator. It manages all transactional ids whose `__transaction_state` partition this node
+ * leads.
  *
- * Wires the machine (`core/transaction`) into a `CoordinatorRuntime`, and its ends into the partitions (`TransactionEndings`). Partitions
- * ask it too, wherever it is: a transaction's first batch is let in only when the coordinator knows that the partition takes part.
+ * It connects the state machine (`core/transaction`) to a `CoordinatorRuntime`, and writes the markers of ended
+ * transactions through `TransactionEndings`. Partition leaders on any node also call it: a transaction's first batch is
+ * accepted only if the coordinator confirms that the partition is part of the transaction.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { refuse, type TransactionCommand, type TransactionResult } from "@chronik-effect/core/transaction/Commands.ts"
@@ -42,22 +44,24 @@ type Shaped<A> = { readonly errorCode: ErrorCode; readonly value?: A }
 export class TransactionCoordinator extends Context.Service<
   TransactionCoordinator,
   {
-    /** Where the coordinator of the id is for clients of that listener; the first call makes `__transaction_state`. */
+    /** Finds the id's coordinator address for clients of `listener`. The first call creates `__transaction_state`. */
     readonly find: (transactionalId: string, listener?: string) => Effect.Effect<CoordinatorLocation>
-    /** The node where it is; -1: nowhere at the moment. */
+    /** Returns the id of the coordinator node, or -1 if there is currently none. */
     readonly leaderOf: (transactionalId: string) => number
-    /** Completes when what was decided is committed. Refusals are answers: NOT_COORDINATOR and the like. */
-    /** Completes with the end of the id's transaction that is under way on this node; undefined: none is. */
+    /**
+     * If this node is writing markers for the id, returns an effect that completes when it is done. Otherwise returns
+     * undefined.
+     */
     readonly ending: (transactionalId: string) => Effect.Effect<void> | undefined
     readonly ask: (
       command: TransactionCommand & { readonly transactionalId: string }
     ) => Effect.Effect<TransactionResult>
-    /** Whether partitions take part in the producer's open transaction, or why the question has no answer. */
+    /** Returns a function that checks whether a partition is in the producer's open transaction, or an error code. */
     readonly verify: (
       transactionalId: string,
       producer: ProducerIdentity
     ) => Effect.Effect<Shaped<(topic: string, partition: number) => boolean>>
-    /** No value with NONE: there is no such id. */
+    /** Describes a transaction. NONE without a value means that the id does not exist. */
     readonly describe: (transactionalId: string) => Effect.Effect<Shaped<TransactionDescription>>
     readonly list: (filter: TransactionFilter) => Effect.Effect<Shaped<ReadonlyArray<TransactionDescription>>>
   }
@@ -73,12 +77,15 @@ export class TransactionCoordinator extends Context.Service<
 }
 
 const CATCH_UP_MS = 1_000
-const WAITS = { deferred: "its markers", time: "another attempt" }
+const WAITS = { deferred: "its markers", time: "a retry" }
 
 type Runtime = CoordinatorRuntime<TransactionMachine, TransactionCommand, TransactionRecord, TransactionResult>
 type Ask = TransactionCoordinator["Service"]["ask"]
 
-/** Each transaction that is to end gets a fiber that brings it to its partitions, on whichever nodes they are. */
+/**
+ * Returns a callback that starts one fiber per ending transaction to write its markers, on whichever nodes lead the
+ * partitions.
+ */
 const makeEndings = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Deferred.Deferred<void>>) {
   const metadata = yield* MetadataStore
   const markers = yield* TransactionMarkers
@@ -108,7 +115,7 @@ const makeEndings = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, D
       })
       const brought = Effect.onExit(
         bringEnding({ ...parts, isCurrent: () => ending.get(transactionalId) === done }, taken, log.leaderEpoch()),
-        // After a defect it begins again, and is still the one that counts.
+        // After a defect, the fiber restarts and remains the current one for this id.
         (exit) => (Exit.isSuccess(exit) || Cause.hasInterruptsOnly(exit.cause) ? over : Effect.void)
       )
       runFork(Scope.provide(supervise({ name, part: "transactions", waits: WAITS, restart: "always" }, brought), scope))
@@ -197,7 +204,7 @@ const listAll = Effect.fnUntraced(function* (runtime: Runtime, filter: Transacti
       (machine) => ({ errorCode: ErrorCode.NONE, value: listTransactions(machine, filter, now()) }),
       (errorCode) => ({ errorCode })
     )
-    // Half a list would look like forgotten ids.
+    // Fail the whole request, because a partial list would look as if ids had expired.
     if (listed.value === undefined) return listed
     all.push(...listed.value)
   }

@@ -1,11 +1,14 @@
 /**
- * Brings the end of each transaction to the partitions that took part, and tells the coordinator's machine when all have it.
+ * Writes a transaction's markers to its partitions, and notifies the coordinator's state machine when all are written.
  *
- * A fiber for each transaction that ends. What cannot be written now (a partition without a leader, a node that is gone) is tried
- * again until it can, since readers wait for it; a topic that was deleted needs no marker. Nobody waits for another's partition: a marker on
- * this node may take until a second replica is back, and another node answers in time. It stops when another node coordinates the
- * transaction, or this one has begun anew from the log: whoever begins then brings the end, and a marker that comes after that would end the
- * producer's next transaction, which looks the same where epochs are not raised.
+ * Each ending transaction has its own fiber. If a marker cannot be written (the partition has no leader, or a node is
+ * down), the fiber retries until it succeeds, because consumers are waiting for it. A deleted topic needs no marker.
+ * Partitions do not wait for each other: a local marker may be blocked until a second replica recovers, while another
+ * node responds promptly.
+ *
+ * The fiber stops if another node becomes the coordinator or this node reloads the log, because the new coordinator
+ * then writes the markers. A late marker could otherwise end the producer's next transaction, which looks the same if
+ * epochs are not bumped.
  */
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -21,23 +24,23 @@ export interface TopicPartition {
 }
 
 export interface EndingParts {
-  /** This node. */
+  /** This node's id. */
   readonly nodeId: number
   readonly image: () => MetadataImage
-  /** Whether the image has come to hold all that was committed when this began. */
+  /** Waits for the metadata image to include everything committed before the call. Returns whether it does. */
   readonly caughtUp: Effect.Effect<boolean>
-  /** Writes on whichever node leads the partitions; one code each. */
+  /** Writes markers on the node that leads the partitions. Returns one error code per partition. */
   readonly write: (
     leader: number,
     partitions: ReadonlyArray<TopicPartition>,
     end: EndOfTransaction
   ) => Effect.Effect<ReadonlyArray<ErrorCode>>
   readonly ask: (command: MarkedCommand) => Effect.Effect<TransactionResult>
-  /** Nobody else on this node has begun to bring an end to the same transactional id. */
+  /** Whether no newer fiber on this node has started writing markers for the same transactional id. */
   readonly isCurrent: () => boolean
 }
 
-/** Those of one topic stand together already. */
+/** Groups partitions by topic. The partitions of each topic must already be adjacent. */
 export const byTopic = (partitions: ReadonlyArray<TopicPartition>) => {
   const topics: Array<{ readonly name: string; readonly partitions: Array<number> }> = []
   for (const { topic, partition } of partitions) {
@@ -66,7 +69,8 @@ export const bringEnding = Effect.fnUntraced(function* (
     transactionVersion: clientVersion
   }
   const all = [...partitions].flatMap(([topic, numbers]) => numbers.map((partition) => ({ topic, partition })))
-  // Another node may have enrolled a partition that this one has not heard of yet: it must not be taken for a deleted one.
+  // Another node may have added a partition that is not yet in this node's metadata. Do not mistake it for a deleted
+  // one.
   const isUnknown = ({ topic, partition }: TopicPartition) =>
     parts.image().topic(topic)?.partitions[partition] === undefined
   while (parts.isCurrent() && all.some(isUnknown) && !(yield* parts.caughtUp)) {
@@ -74,7 +78,7 @@ export const bringEnding = Effect.fnUntraced(function* (
   }
   const isReplaced = yield* Effect.match(bringTo(parts, all, end), { onFailure: () => true, onSuccess: () => false })
   if (isReplaced)
-    return yield* Effect.logInfo(`The end of transaction ${transactionalId} is left to its new coordinator.`)
+    return yield* Effect.logInfo(`Transaction ${transactionalId} has a new coordinator, which will complete it.`)
   for (let backoffMs = BACKOFF_MS_MIN; parts.isCurrent(); backoffMs = Math.min(backoffMs * 2, BACKOFF_MS_MAX)) {
     const { errorCode } = yield* parts.ask({ _tag: "Marked", transactionalId, producerId, producerEpoch })
     if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.NOT_COORDINATOR) return
@@ -82,16 +86,19 @@ export const bringEnding = Effect.fnUntraced(function* (
   }
 })
 
-/** Another node coordinates the transaction. */
+/** The failure that means that another node now coordinates the transaction. */
 type Replaced = "replaced"
 
 interface Group {
-  /** -1: none at the moment. */
+  /** -1 if there is currently no leader. */
   readonly leader: number
   readonly partitions: ReadonlyArray<TopicPartition>
 }
 
-/** Partitions that may be waited for together: those of one other node, or one of this node. What was deleted is in none. */
+/**
+ * Groups the partitions that can be waited for together: all partitions of one remote node, or a single local
+ * partition. Deleted partitions are omitted.
+ */
 const groupsOf = ({ image, nodeId }: EndingParts, partitions: ReadonlyArray<TopicPartition>): ReadonlyArray<Group> => {
   const groups: Array<Group> = []
   const byLeader = new Map<number, Array<TopicPartition>>()
@@ -109,7 +116,10 @@ const groupsOf = ({ image, nodeId }: EndingParts, partitions: ReadonlyArray<Topi
   return groups
 }
 
-/** Until all have it. Once they have parted, groups go on by themselves. */
+/**
+ * Writes markers until all partitions have one. Once the partitions are split into groups, each group retries
+ * independently.
+ */
 const bringTo = (
   parts: EndingParts,
   partitions: ReadonlyArray<TopicPartition>,
@@ -131,7 +141,7 @@ const bringTo = (
     }
   })
 
-/** Those that lack it still. */
+/** Writes the markers for one group. Returns the partitions that still need one. */
 const writeAll = Effect.fnUntraced(function* (
   { write }: EndingParts,
   { leader, partitions }: Group,
@@ -142,10 +152,11 @@ const writeAll = Effect.fnUntraced(function* (
   for (const [i, one] of partitions.entries()) {
     const errorCode = codes[i] ?? ErrorCode.UNKNOWN_SERVER_ERROR
     if (errorCode === ErrorCode.TRANSACTION_COORDINATOR_FENCED) return yield* Effect.fail<Replaced>("replaced")
-    // A partition that knows a later epoch has seen this end, or that of an operator. The others still wait for it.
+    // A partition with a newer producer epoch already has this marker, or one from an operator. The other partitions
+    // still need theirs.
     if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.INVALID_PRODUCER_EPOCH) continue
     yield* Effect.logDebug(
-      `${one.topic}-${one.partition} has no marker of producer ${end.producerId} yet: ${errorName(errorCode)}`
+      `${one.topic}-${one.partition} has no marker for producer ${end.producerId} yet: ${errorName(errorCode)}`
     )
     left.push(one)
   }

@@ -1,8 +1,9 @@
 /**
- * Asks the coordinator of a transaction whether partitions of this node take part in it, or lets them join.
+ * Transaction verification: asks the coordinator whether partitions on this node are part of a transaction, or adds
+ * them to it.
  *
- * Producers of the first generation have told the coordinator themselves; those of the second just write, and this node tells it. Only a
- * transaction's first batch in a partition needs the question.
+ * Older producers add partitions themselves, so this node only verifies them. With transactions v2, producers just
+ * write, and this node adds the partitions. Only a transaction's first batch in each partition needs this request.
  * @see KIP-890
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -17,28 +18,31 @@ import { TransactionCoordinator } from "./TransactionCoordinator.ts"
 import { byTopic, type TopicPartition } from "./TransactionEndings.ts"
 import { TransactionPeers } from "./TransactionPeers.ts"
 
-/** What the producer's request says of it. */
+/** The options that follow from the producer's request. */
 export interface Asking {
-  /** The partitions take part from now on. Otherwise it is only asked whether they do. */
+  /** Whether to add the partitions to the transaction. If false, they are only verified. */
   readonly joins: boolean
-  /** It knows TRANSACTION_ABORTABLE; older ones are told INVALID_TXN_STATE. */
+  /** Whether the producer understands TRANSACTION_ABORTABLE. Older producers get INVALID_TXN_STATE instead. */
   readonly knowsAbortable: boolean
 }
 
 export interface Enrolled {
   readonly errorCode: ErrorCode
-  /** To be given with the first batch. Undefined with an error. */
+  /** The token to pass with the first batch. Undefined if there is an error. */
   readonly enrolment: Enrolment | undefined
 }
 
-/** The transaction before this one is still ending, which takes a flight or two: better wait here than have all records sent again. */
+/**
+ * How long to wait for the previous transaction to finish. That takes only one or two commits, so waiting is cheaper
+ * than having the producer resend its records.
+ */
 const ENDING_PATIENCE_MS = 100
 const ENDING_PAUSE_MS = 2
 
 export class TransactionEnrolment extends Context.Service<
   TransactionEnrolment,
   {
-    /** In the order of `partitions`. */
+    /** Verifies or adds the partitions. The results are in the order of `partitions`. */
     readonly ask: (
       transactionalId: string,
       producer: ProducerIdentity,
@@ -76,7 +80,7 @@ export class TransactionEnrolment extends Context.Service<
         knowsAbortable: boolean
       ): Effect.Effect<ReadonlyArray<Enrolled>> =>
         Effect.suspend(() => {
-          // Before the question: a marker that comes meanwhile makes them void.
+          // Create the tokens before the request, so that a marker that arrives in the meantime invalidates them.
           const held = asked.map(({ topic, partition: number }) => {
             const partition = partitions.find(topic, number)
             return { partition, enrolment: partition?.transactions.enrolling(question) }
@@ -91,7 +95,10 @@ export class TransactionEnrolment extends Context.Service<
           )
         })
 
-      /** A coordinator elsewhere is asked again after a moment. */
+      /**
+       * Waits for the previous transaction to end if its coordinator is local. Otherwise pauses briefly before the
+       * retry.
+       */
       const endedOrPaused = (transactionalId: string) => {
         const ended = coordinator.ending(transactionalId) ?? Effect.sleep(ENDING_PAUSE_MS)
         return Effect.timeoutOption(ended, ENDING_PATIENCE_MS)

@@ -1,6 +1,6 @@
 /**
- * Ends transactions in partitions that this node leads: a marker in the log, and for offsets of groups the word to their machine, which
- * writes the marker itself.
+ * Writes transaction markers to the partitions that this node leads. For `__consumer_offsets`, it sends a command to
+ * the group state machine, which writes the marker itself.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TransactionQuestion } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -16,9 +16,9 @@ export type EndOfTransaction = Omit<Extract<TransactionQuestion, { readonly _tag
 export class TransactionMarkers extends Context.Service<
   TransactionMarkers,
   {
-    /** NONE when the marker is committed. */
+    /** Writes one marker. Returns NONE once it is committed. */
     readonly write: (topic: string, partition: number, end: EndOfTransaction) => Effect.Effect<ErrorCode>
-    /** In their order. */
+    /** Writes a marker to each partition. The results are in the order of `partitions`. */
     readonly writeAll: (
       partitions: ReadonlyArray<TopicPartition>,
       end: EndOfTransaction
@@ -51,7 +51,10 @@ export class TransactionMarkers extends Context.Service<
   )
 }
 
-/** Who ends a transaction knows partitions only: a coordinator that is not ready is one that leads nothing yet. */
+/**
+ * Maps coordinator errors to partition errors. The sender deals only with partitions, so a group coordinator that is
+ * not ready is reported as not being the leader.
+ */
 const inWordsOfPartitions = (errorCode: ErrorCode): ErrorCode => {
   switch (errorCode) {
     case ErrorCode.COORDINATOR_NOT_AVAILABLE:

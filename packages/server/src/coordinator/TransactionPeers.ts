@@ -1,11 +1,13 @@
 /**
- * What transactions need of other nodes: of their coordinator that partitions may join, of partitions elsewhere that they end.
+ * Transaction requests between nodes: verifying or adding partitions at a remote coordinator, and writing markers to
+ * remote partitions.
  *
- * A question that gets no answer in time has failed with a retriable code: each may be asked again, and does nothing twice.
+ * A request that times out fails with a retriable error code. All requests are idempotent, so they can be retried.
  *
- * Answers wait for the disk and for other nodes, each on a fiber of its own, so that a partition without a quorum keeps nobody else
- * waiting. There are at most `ANSWERS_MAX` of them for each node that asks: what comes beyond is refused at once with the code of a
- * coordinator that cannot answer now. Whoever asked has given up after `ANSWER_MS`, and so has the fiber.
+ * Handling a request can wait for the disk and for other nodes, so each runs on its own fiber, and a partition without
+ * a quorum does not block the others. Each sending node can have at most `ANSWERS_MAX` requests in progress. Further
+ * requests are rejected immediately with COORDINATOR_NOT_AVAILABLE. Both the sender and the handling fiber give up
+ * after `ANSWER_MS`.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TransactionMessage, TransactionQuestion } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -17,26 +19,29 @@ import { Peers } from "../peer/Peers.ts"
 type Codes = ReadonlyArray<ErrorCode>
 
 export interface TransactionPeersShape {
-  /** One code for each partition of the question, in their order. */
+  /** Sends a request to a node. Returns one error code per partition, in request order. */
   readonly ask: (node: number, question: TransactionQuestion) => Effect.Effect<Codes>
-  /** Who answers the others' questions on this node. */
+  /** Sets the handler for requests from other nodes. */
   readonly serve: (answer: (question: TransactionQuestion) => Effect.Effect<Codes>) => Effect.Effect<void>
 }
 
 const countOf = ({ topics }: TransactionQuestion): number =>
   topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
 
-/** Nobody has led anything elsewhere when this is asked. */
+/** The default for a standalone node, where no other node can lead a partition. */
 const ALONE: TransactionPeersShape = {
   ask: (_node, question) =>
     Effect.succeed(Array.from({ length: countOf(question) }, () => ErrorCode.NOT_LEADER_OR_FOLLOWER)),
   serve: () => Effect.void
 }
 
-/** Longer than a disk stands still, shorter than a client waits. */
+/** The request timeout. It is longer than a typical disk stall and shorter than a client's timeout. */
 const ANSWER_MS = 2_000
 const QUESTIONS_MAX = 10_000
-/** Under way for one node. Each is a transaction's first batch in a partition, or its end. */
+/**
+ * The maximum number of requests in progress for one node. Each is for a transaction's first batch in a partition, or
+ * for its markers.
+ */
 export const ANSWERS_MAX = 2_048
 
 const refused = (question: TransactionQuestion): Codes =>
@@ -46,14 +51,14 @@ export const TransactionPeers = Context.Reference<TransactionPeersShape>("chroni
   defaultValue: () => ALONE
 })
 
-/** With peers. */
+/** The implementation for a node in a cluster. */
 export const layerTransactionPeers: Layer.Layer<never, never, PeerSwitch | Peers> = Layer.effect(
   TransactionPeers,
   Effect.gen(function* () {
     const incoming = yield* PeerSwitch
     const peers = yield* Peers
     const waiting = new Map<number, Deferred.Deferred<Codes>>()
-    // An answer to what this node asked in its former life fits nothing.
+    // Seed the request ids from the clock, so that a response meant for a previous process run matches no request.
     const clock = yield* Effect.clockWith(Effect.succeed)
     let next = clock.currentTimeMillisUnsafe() * 1000
     const answer = yield* answering((node, id, errorCodes) => {
@@ -95,12 +100,12 @@ type Asked = Extract<TransactionMessage, { readonly _tag: "TransactionQuestion" 
 
 const WAITS = { deferred: "records to be committed", time: "another node" }
 
-/** Takes the questions of other nodes: a supervised fiber for each, as many as there may be. */
+/** Creates the handler for requests from other nodes. It starts one supervised fiber per request, up to the limit. */
 const answering = (reply: (node: number, id: number, errorCodes: Codes) => void) =>
   Effect.gen(function* () {
     const scope = yield* Effect.scope
     const runFork = Effect.runForkWith(yield* Effect.context<never>())
-    /** By node that asks. */
+    /** The number of requests in progress, by sending node. */
     const underWay = new Map<number, number>()
     return (
       from: number,
@@ -116,7 +121,7 @@ const answering = (reply: (node: number, id: number, errorCodes: Codes) => void)
         Effect.ensuring(Effect.sync(() => underWay.set(from, underWay.get(from)! - 1)))
       )
       const options = {
-        name: `answer to node ${from} about a transaction`,
+        name: `transaction request from node ${from}`,
         part: "transactions",
         waits: WAITS,
         restart: "never",

@@ -1,18 +1,21 @@
 /**
- * What a server-side assignor is asked and what it answers (KIP-848).
+ * The input and output of a server-side assignor (KIP-848).
  *
- * An assignor is a pure function: the same members with the same subscriptions and the same last target get the same
- * target, in whatever order they come. It is told only of topics that exist, and gives each partition that anybody
- * subscribes to, to exactly one of its subscribers.
+ * An assignor is a pure function: the same members, subscriptions and previous target yield the same new target,
+ * regardless of input order. It receives only topics that exist, and assigns each subscribed partition to exactly one
+ * subscriber.
  */
 import type { Partitions } from "../consumer/ConsumerRecord.ts"
 
 export interface AssignorMember {
   readonly memberId: string
   readonly instanceId: string | null
-  /** Ids of the topics that it subscribes to; each is a key of the input's `topics`. Who subscribes to the same shares a set. */
+  /**
+   * The ids of the subscribed topics, each a key of the input's `topics`. Members with the same subscription share one
+   * set.
+   */
   readonly topicIds: ReadonlySet<string>
-  /** What the last target gave it. */
+  /** The member's previous target assignment. */
   readonly last: Partitions
 }
 
@@ -27,14 +30,14 @@ export interface AssignorInput {
   readonly topics: ReadonlyMap<string, AssignorTopic>
 }
 
-/** memberId → what it shall have; every member is a key. */
+/** memberId → target assignment. Every member has an entry. */
 export type Assignment = ReadonlyMap<string, Partitions>
 
 export type Assignor = (input: AssignorInput) => Assignment
 
 /**
- * Static members first, by instance id: one that comes back under another member id keeps its place. Then the others, by
- * member id. Kafka's range assignor has this order too.
+ * Sorts members as Kafka's range assignor does. Static members come first, by instance id, so that they keep their
+ * position if they rejoin with a new member id. The others follow by member id.
  */
 export const inOrder = (members: ReadonlyArray<AssignorMember>): ReadonlyArray<AssignorMember> =>
   [...members].sort((a, b) => {
@@ -46,8 +49,8 @@ export const topicsInOrder = (topics: ReadonlyMap<string, AssignorTopic>): Reado
   [...topics.values()].sort((a, b) => compare(a.name, b.name) || compare(a.topicId, b.topicId))
 
 /**
- * The subscribers of a topic, in the order of `all`. Members mostly share one set of topics: topics with the same subscribers
- * get the same array, which is made once.
+ * Returns a lookup function for the subscribers of a topic, in the order of `all`. Most members share one subscription,
+ * so topics with the same subscribers share one cached array.
  */
 export const subscribersOf = <A>(
   all: ReadonlyArray<A>,

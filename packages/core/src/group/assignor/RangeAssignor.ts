@@ -1,8 +1,10 @@
 /**
- * `range`: each topic is cut into as many contiguous ranges as it has subscribers, the first ones longer by one.
+ * The `range` assignor. It splits each topic into one contiguous range per subscriber. If the split is uneven, the
+ * first ranges get one extra partition.
  *
- * Members stand in the same order for every topic, so topics with the same number of partitions and the same subscribers
- * are co-partitioned: partition n of each goes to the same member. Nothing is sticky beyond that order.
+ * Members are in the same order for every topic, so topics with the same partition count and the same subscribers are
+ * co-partitioned: partition n of each topic goes to the same member. Apart from this order, the assignment is not
+ * sticky.
  */
 import { type Assignor, inOrder, subscribersOf, topicsInOrder } from "./Assignor.ts"
 

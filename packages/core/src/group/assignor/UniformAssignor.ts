@@ -1,19 +1,20 @@
 /**
- * `uniform`: everybody has as many partitions as everybody else, as far as subscriptions allow, and keeps what it had.
+ * The `uniform` assignor. It gives all members the same number of partitions, as far as their subscriptions allow, and
+ * preserves existing assignments where possible.
  *
- * 1. Each member keeps of its last target what it still subscribes to.
- * 2. What nobody has goes to the subscriber with the fewest partitions; topics with few subscribers first, since they have
- *    least choice.
- * 3. While a topic has an owner with at least two partitions more than one of its subscribers, one partition moves.
+ * 1. Each member keeps the partitions from its previous target that it still subscribes to.
+ * 2. Each unassigned partition goes to the subscriber with the fewest partitions. Topics with few subscribers go first.
+ * 3. While an owner of a topic has at least two partitions more than another subscriber, one partition moves.
  *
- * In the end no topic has an owner with two partitions more than a subscriber of that topic; with equal subscriptions
- * that is perfect balance. A move lowers the sum of the squares of all loads, so the moves end. First to give are those with
- * more than anybody's fair share, who must give in any case: with equal subscriptions no partition moves in vain. One a
- * topic moves in turn, so that a new member gets something of each topic.
+ * Step 2 starts with the topics that have the fewest options. Step 3 terminates because each move reduces the sum of
+ * the squared loads. Afterwards, no owner of a topic has two partitions more than any subscriber of that topic, which
+ * is a perfect balance if all subscriptions are equal. Members above the fair share give up partitions first, since
+ * they must do so anyway; with equal subscriptions, no partition moves unnecessarily. Topics take turns moving one
+ * partition each, so that a new member gets partitions from every topic.
  *
- * Among equals whoever stands first in the members' order is taken. With equal subscriptions the work is proportional to the
- * partitions and members, not to their product: a topic's givers are looked for among its owners only, and `Subscribers`
- * remembers where it found the last taker.
+ * Ties go to the first member in sort order. With equal subscriptions, the work is proportional to the sum of
+ * partitions and members, not their product: donors are searched only among a topic's owners, and `Subscribers`
+ * remembers where it found the last recipient.
  */
 import type { Partitions } from "../consumer/ConsumerRecord.ts"
 import {
@@ -27,7 +28,7 @@ import {
 
 interface Load {
   readonly member: AssignorMember
-  /** Its place in the members' order. */
+  /** The member's position in sort order. */
   readonly place: number
   total: number
 }
@@ -36,7 +37,7 @@ interface Topic {
   readonly topicId: string
   readonly partitions: number
   readonly subscribers: Subscribers
-  /** Owner → its partitions, in no order; none is empty. */
+  /** Owner → its partitions, unordered. No list is empty. */
   readonly owned: Map<Load, Array<number>>
 }
 
@@ -51,10 +52,10 @@ export const uniformAssignor: Assignor = (input) => {
   return assignment(topics, loads)
 }
 
-/** Those who subscribe to the same topics, and which of them has least. */
+/** The subscribers that a set of topics has in common, with a fast lookup of the least loaded one. */
 class Subscribers {
   readonly loads: ReadonlyArray<Load>
-  /** Nobody has less than `#fewest`, and nobody before `#at` has as little: true after `#moves` moves. */
+  /** No load is below `#fewest`, and every load before `#at` is above it. This holds as of move number `#moves`. */
   #fewest = 0
   #at = 0
   #moves = 0
@@ -63,7 +64,7 @@ class Subscribers {
     this.loads = loads
   }
 
-  /** `moves`: how many partitions moved so far, and made somebody's load less. */
+  /** Returns the least loaded subscriber. `moves` counts the partitions moved so far; each move has lowered a load. */
   least(moves: number): Load {
     if (moves !== this.#moves) {
       this.#at = this.loads.length
@@ -79,7 +80,10 @@ class Subscribers {
     return this.loads[this.#at]!
   }
 
-  /** One moved among these: who gave has still more than who took, so that least is who was least. */
+  /**
+   * Records a move among these subscribers. The donor has at least as much as the recipient, so the cached minimum
+   * stays valid.
+   */
   movedHere(moves: number): void {
     this.#moves = moves
   }
@@ -99,7 +103,7 @@ const topicsOf = ({ topics }: AssignorInput, loads: ReadonlyArray<Load>): Readon
   })
 }
 
-/** Gives every member what it keeps; by topic the partitions that nobody keeps. */
+/** Assigns each member the partitions that it keeps. Returns the remaining partitions by topic. */
 const keep = (topics: ReadonlyArray<Topic>, loads: ReadonlyArray<Load>): ReadonlyMap<Topic, ReadonlyArray<number>> => {
   const byId = new Map(topics.map((topic) => [topic.topicId, topic]))
   const taken = new Map(topics.map((topic) => [topic, new Set<number>()]))
@@ -129,7 +133,10 @@ const handOut = (topic: Topic, free: ReadonlyArray<number>): void => {
   for (const partition of free) give(topic.subscribers.least(0), topic, partition)
 }
 
-/** Until nothing can move, first from those with more than each of `enoughs` in turn. */
+/**
+ * Moves partitions until no move is possible. For each threshold in `enoughs`, only members above it give up
+ * partitions.
+ */
 const level = (topics: ReadonlyArray<Topic>, enoughs: ReadonlyArray<number>): void => {
   let moves = 0
   for (const enough of enoughs) {
@@ -144,7 +151,9 @@ const level = (topics: ReadonlyArray<Topic>, enoughs: ReadonlyArray<number>): vo
   }
 }
 
-/** From the subscriber that has most, of those that own something of the topic, to the one that has least. */
+/**
+ * Moves one partition from the topic's most loaded owner to its least loaded subscriber. Returns whether it moved one.
+ */
 const moveOne = (topic: Topic, enough: number, moves: number): boolean => {
   let most: Load | undefined
   for (const load of topic.owned.keys()) {

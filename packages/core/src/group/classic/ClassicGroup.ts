@@ -1,15 +1,16 @@
 /**
- * The state of one group under the classic protocol, and the changes it can undergo one at a time.
+ * The state of one classic group, and its individual state changes.
  *
  * ```
- * Empty ──join──▶ PreparingRebalance ──all joined, or time is up──▶ CompletingRebalance ──assignment committed──▶ Stable
+ * Empty ──join──▶ PreparingRebalance ──all joined, or timeout─────▶ CompletingRebalance ──assignment committed──▶
+ * Stable
  *   ▲                  │      ▲                                            │                                      │
- *   └──nobody joined───┘      └───────────── join, leave, expiry ──────────┴──────────────────────────────────────┘
+ *   └──none joined─────┘      └───────────── join, leave, expiry ──────────┴──────────────────────────────────────┘
  * ```
- * A group that is in no machine's table is Dead; that state has no object.
+ * A group that is not in the group table is Dead; no object represents that state.
  *
- * This class keeps its tables consistent; what to do in which state is decided by the modules beside it. It answers
- * nobody and sets no timer. Its members are ordered by their arrival, which makes every answer's order deterministic.
+ * This class only keeps its tables consistent. It sends no responses and sets no timers; the neighboring modules decide
+ * what happens in each state. Members are kept in join order, which makes the order in every response deterministic.
  */
 import { assert } from "../../base/Assert.ts"
 import type { DeadlineHandle } from "../../base/DeadlineHeap.ts"
@@ -20,13 +21,13 @@ import { type Member, metadataFor } from "./Member.ts"
 
 export type GroupState = "Empty" | "PreparingRebalance" | "CompletingRebalance" | "Stable"
 
-/** What a group wants to be woken for. */
+/** A timer event for a classic group. */
 export type GroupTimerEvent =
-  /** A member, or an id that was given out, was not heard of in time. */
+  /** The session of a member or a pending member id has expired. */
   | { readonly _tag: "Session"; readonly groupId: string; readonly memberId: string }
-  /** The rebalance need not wait any longer for members to join. */
+  /** The time for members to join the rebalance is up. */
   | { readonly _tag: "JoinPhase"; readonly groupId: string }
-  /** Members have had their time to sync. */
+  /** The time for members to send SyncGroup is up. */
   | { readonly _tag: "SyncPhase"; readonly groupId: string }
 
 export type GroupTimer = DeadlineHandle<GroupTimerEvent>
@@ -35,7 +36,7 @@ export class ClassicGroup {
   readonly type = "classic"
   readonly groupId: string
   state: GroupState = "Empty"
-  /** When `state` was entered; -1 unknown. Offsets of an empty group age from here. */
+  /** When the group entered `state`, or -1 if unknown. The offset retention of an empty group starts at this time. */
   stateTimestamp = -1
   generation = 0
   protocolType: string | null = null
@@ -44,21 +45,21 @@ export class ClassicGroup {
   readonly members = new Map<string, Member>()
   /** groupInstanceId → memberId. Invariant: each value is a key of `members`. */
   readonly staticMembers = new Map<string, string>()
-  /** Ids given out under KIP-394 whose owner has not joined yet. Invariant: disjoint from `members`. */
+  /** Member ids assigned under KIP-394 whose client has not joined yet. Invariant: disjoint from `members`. */
   readonly pendingJoins = new Set<string>()
-  /** Members that owe a SyncGroup in this generation. Invariant: a subset of `members`. */
+  /** Members that have not yet sent SyncGroup in this generation. Invariant: a subset of `members`. */
   readonly pendingSyncs = new Set<string>()
-  /** Only in the first rebalance of an empty group: how long it may still be extended. */
+  /** Set only during the first rebalance of an empty group. Tracks how much longer the rebalance can be extended. */
   initialDelay: { delayMs: number; remainingMs: number; newMemberAdded: boolean } | undefined
-  /** The generation whose assignment is on its way into the log; -1 none. */
+  /** The generation whose assignment is being written to the log, or -1 if there is none. */
   writingGeneration = -1
-  /** The log holds a record of this group: dropping it needs a tombstone. */
+  /** Whether the log has a record for this group, so that dropping the group requires a tombstone. */
   persisted = false
   joinTimer: GroupTimer | undefined
   syncTimer: GroupTimer | undefined
-  /** memberId, pending ids included → its session. */
+  /** memberId → session timer, including pending member ids. */
   readonly sessions = new Map<string, GroupTimer>()
-  /** Members whose JoinGroup waits. Counted, since it is asked for at every join. */
+  /** The number of members with a waiting JoinGroup. Kept as a counter because every join needs it. */
   #awaitingJoin = 0
   /** Protocol name → how many members offer it. */
   readonly #offers = new Map<string, number>()
@@ -78,7 +79,7 @@ export class ClassicGroup {
 
   add(member: Member): void {
     assert(!this.members.has(member.memberId), `${member.memberId} is already a member of ${this.groupId}`)
-    assert(member.joinTicket === NO_TICKET, "a member is added before its join is parked")
+    assert(member.joinTicket === NO_TICKET, "a member must be added before its join ticket is set")
     this.pendingJoins.delete(member.memberId)
     this.members.set(member.memberId, member)
     this.#count(member.protocols, 1)
@@ -92,7 +93,7 @@ export class ClassicGroup {
     this.leader ??= member.memberId
   }
 
-  /** Forgets a member or a pending id. Its waiting requests must have been answered. */
+  /** Removes a member or a pending member id. The caller must respond to its waiting requests first. */
   remove(memberId: string): void {
     this.pendingJoins.delete(memberId)
     this.pendingSyncs.delete(memberId)
@@ -100,7 +101,7 @@ export class ClassicGroup {
     if (member === undefined) return
     assert(
       member.joinTicket === NO_TICKET && member.syncTicket === NO_TICKET,
-      "a removed member's requests are answered first"
+      "a member must have no waiting requests when it is removed"
     )
     this.members.delete(memberId)
     this.#count(member.protocols, -1)
@@ -110,14 +111,14 @@ export class ClassicGroup {
     if (this.leader === memberId) this.leader = this.members.keys().next().value ?? null
   }
 
-  /** Gives a static member's place to `successor`, in the same position among the members. */
+  /** Replaces a static member with `successor`, at the same position in the member order. */
   replace(oldMemberId: string, successor: Member): void {
     const all = [...this.members.values()]
     const old = this.members.get(oldMemberId)
-    assert(old !== undefined, `${oldMemberId} is a member of ${this.groupId}`)
+    assert(old !== undefined, `${oldMemberId} must be a member of ${this.groupId}`)
     assert(
       old.joinTicket === NO_TICKET && old.syncTicket === NO_TICKET && successor.joinTicket === NO_TICKET,
-      "a replaced member's requests are answered first"
+      "a member must have no waiting requests when it is replaced"
     )
     this.#count(old.protocols, -1)
     this.#count(successor.protocols, 1)
@@ -131,7 +132,10 @@ export class ClassicGroup {
     if (this.leader === oldMemberId) this.leader = successor.memberId
   }
 
-  /** True when the leader takes part in this rebalance, if need be a new one: the first member that does. */
+  /**
+   * Makes sure that the leader has joined this rebalance, electing the first joined member if necessary. Returns false
+   * if no member has joined.
+   */
   electJoinedLeader(): boolean {
     const leader = this.leader === null ? undefined : this.members.get(this.leader)
     if (leader === undefined) return false
@@ -148,7 +152,7 @@ export class ClassicGroup {
     return this.#awaitingJoin
   }
 
-  /** Parks a member's JoinGroup, or with `NO_TICKET` takes it back. Returns the ticket that waited until now. */
+  /** Sets the member's waiting JoinGroup, or clears it with `NO_TICKET`. Returns the previous ticket. */
   setJoinTicket(member: Member, ticket: Ticket): Ticket {
     const before = member.joinTicket
     if (before !== NO_TICKET) this.#awaitingJoin--
@@ -175,7 +179,7 @@ export class ClassicGroup {
     return this.pendingJoins.size === 0 && this.#awaitingJoin === this.members.size
   }
 
-  /** The longest time that any member asked for. */
+  /** Returns the longest rebalance timeout of any member. */
   rebalanceTimeoutMs(): number {
     let longest = 0
     for (const member of this.members.values()) longest = Math.max(longest, member.rebalanceTimeoutMs)
@@ -188,26 +192,29 @@ export class ClassicGroup {
     return protocols.some(({ name }) => this.isCommon(name))
   }
 
-  /** Whether every member offers the protocol; true of any protocol while there is no member. */
+  /** Whether every member offers the protocol. Always true if there are no members. */
   isCommon(protocol: string): boolean {
     return (this.#offers.get(protocol) ?? 0) === this.members.size
   }
 
-  /** Each member votes for what it prefers of the common protocols; among equals the one voted for first wins. */
+  /**
+   * Selects the protocol by vote: each member votes for its preferred common protocol. In a tie, the protocol that got
+   * a vote first wins.
+   */
   selectProtocol(): string {
     const votes = new Map<string, number>()
     for (const member of this.members.values()) {
       const choice = member.protocols.find(({ name }) => this.isCommon(name))
-      assert(choice !== undefined, `the members of ${this.groupId} have a protocol in common`)
+      assert(choice !== undefined, `the members of ${this.groupId} must have a protocol in common`)
       votes.set(choice.name, (votes.get(choice.name) ?? 0) + 1)
     }
     let winner: string | undefined
     for (const [name, count] of votes) if (winner === undefined || count > votes.get(winner)!) winner = name
-    assert(winner !== undefined, "only a group with members selects a protocol")
+    assert(winner !== undefined, "a group must have members to select a protocol")
     return winner
   }
 
-  /** Begins the next generation with the members that are there. */
+  /** Starts the next generation with the current members. */
   beginGeneration(now: number): void {
     this.generation = this.generation === 0x7fffffff ? 1 : this.generation + 1
     this.pendingSyncs.clear()
@@ -229,7 +236,7 @@ export class ClassicGroup {
     }))
   }
 
-  /** The record that says what this group is, with `assignments` for its members. */
+  /** Returns the record value for this group, with `assignments` as its members' assignments. */
   toRecordValue(assignments: ReadonlyMap<string, Uint8Array>): GroupMetadata {
     return {
       protocolType: this.protocolType ?? "",

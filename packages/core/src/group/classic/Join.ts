@@ -1,9 +1,9 @@
 /**
  * JoinGroup under the classic protocol.
  *
- * A dynamic member comes twice since KIP-394: first to be given an id, then with it. A static member (KIP-345) is known by
- * its instance id; coming back without a member id it takes its own old place over, and while the group is stable and
- * would choose the same protocol again, nobody else notices.
+ * Since KIP-394, a dynamic member joins twice: first to get a member id, then with that id. A static member (KIP-345)
+ * is identified by its instance id. If it rejoins without a member id, it replaces its previous incarnation. That
+ * causes no rebalance if the group is stable and would select the same protocol again.
  */
 import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
@@ -27,7 +27,7 @@ import {
   renewSession
 } from "./Rebalance.ts"
 
-/** What can be refused without looking at the group. */
+/** Runs the checks that do not depend on the group's state. */
 export const validateJoin = (context: ClassicContext, command: JoinCommand): ErrorCode => {
   const { sessionTimeoutMsMin, sessionTimeoutMsMax } = context.config
   if (command.groupId === "") return ErrorCode.INVALID_GROUP_ID
@@ -65,7 +65,10 @@ export const join = (
   }
 }
 
-/** `group.max.size`: while a rebalance gathers its members the first to come are in, whoever was there before. */
+/**
+ * Enforces `group.max.size`. During the join phase, members are admitted first come, first served, regardless of
+ * previous membership.
+ */
 const accepts = (context: ClassicContext, group: ClassicGroup, memberId: string): boolean => {
   const membersMax = Math.min(context.config.membersMax, MEMBERS_MAX)
   switch (group.state) {
@@ -156,14 +159,14 @@ const rejoin = (
       turn.answer(ticket, joinError(ErrorCode.UNKNOWN_MEMBER_ID, command.memberId))
       return
     case "CompletingRebalance":
-      // The answer of the join before may have been lost: it is given again, this generation stands.
+      // The previous join response may have been lost. Send it again and keep this generation.
       if (unchanged) {
         turn.answer(ticket, joinedResult(group, member))
         return
       }
       break
     case "Stable":
-      // A leader that joins again wants a new assignment, for reasons that its metadata need not show.
+      // If the leader rejoins, it wants a new assignment, even if its metadata is unchanged.
       if (unchanged && !group.isLeader(member.memberId)) {
         turn.answer(ticket, joinedResult(group, member))
         return
@@ -176,9 +179,9 @@ const rejoin = (
   rebalanceOrComplete(context, turn, group)
 }
 
-/** Takes over what the member now offers and parks its join. */
+/** Updates the member's protocols and timeouts, and makes its join wait for the rebalance. */
 const update = (turn: GroupTurn, group: ClassicGroup, ticket: Ticket, command: JoinCommand, member: Member): void => {
-  // A join that still waits was given up by its client, or it would not have sent another one.
+  // The client has abandoned any join that is still waiting, or it would not have sent another one.
   answerJoin(turn, group, member, joinError(ErrorCode.REBALANCE_IN_PROGRESS, member.memberId))
   group.setProtocols(member, ownProtocols(command.protocols))
   member.rebalanceTimeoutMs = command.rebalanceTimeoutMs
@@ -196,7 +199,7 @@ const replaceMember = (
   memberId: string
 ): void => {
   const leaderBefore = group.leader
-  // Two processes under one instance id: the later one stays, the earlier one learns that it is fenced.
+  // Two processes use the same instance id: the newer one stays, and the older one is fenced.
   answerJoin(turn, group, old, joinError(ErrorCode.FENCED_INSTANCE_ID, old.memberId))
   answerSync(turn, old, syncError(ErrorCode.FENCED_INSTANCE_ID))
   endSession(context, group, old.memberId)
@@ -215,7 +218,8 @@ const replaceMember = (
   if (group.state !== "Stable" || group.selectProtocol() !== group.protocolName) {
     group.setJoinTicket(member, ticket)
     if (group.state === "PreparingRebalance") maybeCompleteJoinPhase(context, turn, group)
-    // The leader of a generation that awaits its assignment knows the old id only: nothing would be assigned to the new one.
+    // If the generation is still awaiting its assignment, the leader knows only the old id and would assign nothing to
+    // the new one.
     else prepareRebalance(context, turn, group)
     return
   }
@@ -225,6 +229,6 @@ const replaceMember = (
     turn.answer(ticket, { ...joinedResult(group, member), skipAssignment: leads })
     return
   }
-  // An older client must not take itself for the leader: it would compute an assignment that nobody waits for.
+  // An older client must not see itself as the leader, or it would compute an assignment that is never used.
   turn.answer(ticket, { ...joinedResult(group, member), leader: leaderBefore ?? "", members: [] })
 }

@@ -1,7 +1,7 @@
 /**
- * One member of a classic group: who it is, what it offers, and which of its requests wait for an answer.
+ * A member of a classic group: its identity, its protocols and its waiting requests.
  *
- * Owned by its group. `metadata` and `assignment` bytes are the member's own copies.
+ * The group owns its members. The `metadata` and `assignment` bytes are copies that belong to the member.
  */
 import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
 import type { JoinProtocol } from "../Commands.ts"
@@ -14,15 +14,18 @@ export interface Member {
   readonly clientHost: string
   rebalanceTimeoutMs: number
   sessionTimeoutMs: number
-  /** In its order of preference; the names are distinct. */
+  /** In the member's order of preference. The names are distinct. */
   protocols: ReadonlyArray<JoinProtocol>
-  /** Its share in the group's last generation that was assigned; it counts while the group is stable. */
+  /** The member's assignment from the last generation that had one. It is valid while the group is stable. */
   assignment: Uint8Array
-  /** The JoinGroup that waits for the rebalance to complete. */
+  /** The JoinGroup request that is waiting for the rebalance to complete. */
   joinTicket: Ticket
-  /** The SyncGroup that waits for the leader's assignment. */
+  /** The SyncGroup request that is waiting for the leader's assignment. */
   syncTicket: Ticket
-  /** Has not yet completed a join: it does not know its id for sure and cannot heartbeat. */
+  /**
+   * Whether the member has yet to complete its first join. Until then, it may not know its id and cannot send
+   * heartbeats.
+   */
   isNew: boolean
 }
 
@@ -53,7 +56,7 @@ export const sameBytes = (a: Uint8Array, b: Uint8Array): boolean => {
   return true
 }
 
-/** Whether the member joins with exactly what it offered before, order included. */
+/** Whether the member offers exactly the same protocols as before, in the same order. */
 export const offersSame = (member: Member, protocols: ReadonlyArray<JoinProtocol>): boolean =>
   member.protocols.length === protocols.length &&
   member.protocols.every((own, i) => own.name === protocols[i]!.name && sameBytes(own.metadata, protocols[i]!.metadata))

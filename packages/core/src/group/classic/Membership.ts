@@ -1,8 +1,8 @@
 /**
- * Staying in a classic group and leaving it: heartbeats, departures, sessions that ran out.
+ * Membership in a classic group: heartbeats, leaving and session expiration.
  *
- * A member whose connection dies stays: only its session ends it, since clients reconnect. A heartbeat is answered with
- * REBALANCE_IN_PROGRESS to make the member join again, and counts as a sign of life all the same.
+ * A member that loses its connection stays in the group until its session expires, because clients reconnect. A
+ * heartbeat gets REBALANCE_IN_PROGRESS to make the member rejoin, and still renews the session.
  */
 import { NO_TICKET } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
@@ -17,7 +17,7 @@ import {
   renewSession
 } from "./Rebalance.ts"
 
-/** Whether the request comes from a member, and for a static one from its present process. */
+/** Checks that the request comes from a member and, for a static member, from its current incarnation. */
 export const validateMember = (group: ClassicGroup, memberId: string, instanceId: string | null): ErrorCode => {
   if (instanceId !== null) {
     const current = group.staticMembers.get(instanceId)
@@ -67,7 +67,7 @@ const leaveOne = (
   { memberId, groupInstanceId }: LeavingMember
 ): ErrorCode => {
   if (memberId === "") {
-    // An operator removes a static member by its instance id alone.
+    // An operator can remove a static member by its instance id alone.
     const current = groupInstanceId === null ? undefined : group.staticMembers.get(groupInstanceId)
     if (current === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
     removeMember(context, turn, group, current)
@@ -81,7 +81,10 @@ const leaveOne = (
   return ErrorCode.NONE
 }
 
-/** A session ran out. Whoever waits for an answer of ours cannot heartbeat and is spared, unless it is new. */
+/**
+ * Handles an expired session. A member that is waiting for a join or sync response cannot send heartbeats, so it is
+ * kept unless it is new.
+ */
 export const sessionExpired = (
   context: ClassicContext,
   turn: GroupTurn,
@@ -97,7 +100,9 @@ export const sessionExpired = (
   afterRemoval(context, turn, group, member !== undefined)
 }
 
-/** An id that was given out and never used held nothing: at most a join phase waited for it. */
+/**
+ * Continues after a removal. A pending member id owned no partitions, so removing it can only complete the join phase.
+ */
 const afterRemoval = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup, memberGone: boolean): void => {
   if (memberGone && group.state !== "Empty") rebalanceOrComplete(context, turn, group)
   else maybeCompleteJoinPhase(context, turn, group)

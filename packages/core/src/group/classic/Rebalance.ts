@@ -1,11 +1,11 @@
 /**
- * The rebalance of a classic group: gathering the members (join phase), beginning a generation, and waiting for the
+ * The rebalance of a classic group: collecting the members (join phase), starting a generation, and waiting for the
  * assignment (sync phase).
  *
- * A rebalance begins in `prepareRebalance` and ends when the leader's assignment is committed (`Sync.ts`). Both phases
- * end by time, so that no member waits for ever: the join phase drops dynamic members that did not come back, the sync
- * phase drops those that never sync. The first rebalance of an empty group is held open for `initialRebalanceDelayMs`,
- * extended while members arrive.
+ * A rebalance starts in `prepareRebalance` and ends when the leader's assignment is committed (`Sync.ts`). Both phases
+ * have a timeout, so no member waits forever: the join phase removes dynamic members that did not rejoin, and the sync
+ * phase removes members that did not sync. The first rebalance of an empty group stays open for
+ * `initialRebalanceDelayMs` and is extended while new members keep joining.
  */
 import type { DeadlineHeap } from "../../base/DeadlineHeap.ts"
 import { NO_TICKET, type Turn } from "../../coordinator/Decision.ts"
@@ -25,7 +25,7 @@ export interface ClassicContext {
 
 const NO_ASSIGNMENTS: ReadonlyMap<string, Uint8Array> = new Map()
 
-/** Restarts the member's session: it was just heard of. */
+/** Restarts the member's session timer. */
 export const renewSession = (
   context: ClassicContext,
   turn: GroupTurn,
@@ -54,7 +54,7 @@ export const answerSync = (turn: GroupTurn, member: Member, result: SyncResult):
   member.syncTicket = NO_TICKET
 }
 
-/** What a member is told of the current generation. */
+/** Returns the member's JoinGroup result for the current generation. */
 export const joinedResult = (group: ClassicGroup, member: Member): JoinResult => ({
   _tag: "Join",
   errorCode: ErrorCode.NONE,
@@ -67,19 +67,19 @@ export const joinedResult = (group: ClassicGroup, member: Member): JoinResult =>
   members: group.isLeader(member.memberId) ? group.membersForLeader() : []
 })
 
-/** Takes a member out of the group, answering what it waits for. What follows for the group is the caller's business. */
+/** Removes a member and fails its waiting requests. The caller starts any rebalance that is needed. */
 export const removeMember = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup, memberId: string): void => {
   endSession(context, group, memberId)
   const member = group.members.get(memberId)
   if (member !== undefined) {
-    // A client that still lives and waits learns so that it is out, and joins as a new member.
+    // If the client is still alive and waiting, this error makes it rejoin as a new member.
     answerJoin(turn, group, member, joinError(ErrorCode.UNKNOWN_MEMBER_ID, ""))
     answerSync(turn, member, syncError(ErrorCode.UNKNOWN_MEMBER_ID))
   }
   group.remove(memberId)
 }
 
-/** After a change of members or of what they offer: a rebalance begins, or the one that runs may now be complete. */
+/** Starts a rebalance, or completes the current one if possible. Called after the members or their protocols change. */
 export const rebalanceOrComplete = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup): void => {
   if (group.state === "PreparingRebalance") maybeCompleteJoinPhase(context, turn, group)
   else prepareRebalance(context, turn, group)
@@ -106,13 +106,19 @@ export const prepareRebalance = (context: ClassicContext, turn: GroupTurn, group
   scheduleJoinPhase(context, turn, group, delayMs)
 }
 
-/** Completes the join phase when nobody is missing. The first one of an empty group waits for its delay regardless. */
+/**
+ * Completes the join phase if all members have joined. The first rebalance of an empty group always waits for its
+ * delay.
+ */
 export const maybeCompleteJoinPhase = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup): void => {
   if (group.state !== "PreparingRebalance" || group.initialDelay !== undefined || !group.allJoined()) return
   completeJoinPhase(context, turn, group)
 }
 
-/** The join phase's time is up: the first one is extended if members came meanwhile, any other one ends. */
+/**
+ * Handles the join timeout. The first rebalance is extended if members joined during the delay; otherwise the join
+ * phase ends.
+ */
 export const joinPhaseExpired = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup): void => {
   group.joinTimer = undefined
   if (group.state !== "PreparingRebalance") return
@@ -127,7 +133,10 @@ export const joinPhaseExpired = (context: ClassicContext, turn: GroupTurn, group
   scheduleJoinPhase(context, turn, group, delayMs)
 }
 
-/** Members that owe a SyncGroup had the whole rebalance timeout: they go, and those that remain rebalance. */
+/**
+ * Handles the sync timeout: removes the members that did not send SyncGroup within the rebalance timeout, and
+ * rebalances the rest.
+ */
 export const syncPhaseExpired = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup): void => {
   group.syncTimer = undefined
   if (group.pendingSyncs.size === 0) return
@@ -141,8 +150,8 @@ export const cancelSyncPhase = (context: ClassicContext, group: ClassicGroup): v
 }
 
 /**
- * Answers those that wait for their assignment. A share of the generation before stays to be looked at until there is a new
- * one; a generation that ends before it was assigned takes it back, as its members no longer own anything.
+ * Fails the waiting SyncGroup requests. The previous generation's assignments stay visible until they are replaced.
+ * They are cleared if a generation ends before it gets its assignment, because its members then own nothing.
  */
 export const dropAssignments = (
   context: ClassicContext,
@@ -174,7 +183,7 @@ const completeJoinPhase = (context: ClassicContext, turn: GroupTurn, group: Clas
     }
   }
   if (group.members.size > 0 && !group.electJoinedLeader()) {
-    // Only static members are left and none came: each keeps its place until its session ends.
+    // Only static members remain, and none has rejoined. Each stays in the group until its session expires.
     scheduleJoinPhase(context, turn, group, group.rebalanceTimeoutMs())
     return
   }

@@ -1,8 +1,8 @@
 /**
- * SyncGroup under the classic protocol: the leader brings the assignment, everybody takes its share.
+ * SyncGroup under the classic protocol: the leader sends the assignment, and each member receives its part.
  *
- * The assignment becomes the group's state only when its record is committed and replayed; until then all members wait.
- * If a rebalance begins meanwhile, they are answered with it and the committed record is history.
+ * The assignment takes effect only when its record is committed and replayed; until then, all members wait. If a new
+ * rebalance starts in the meantime, they get REBALANCE_IN_PROGRESS and the committed record is ignored.
  */
 import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
@@ -41,7 +41,7 @@ export const sync = (
     turn.answer(ticket, assigned(group, member))
     return
   }
-  // A sync that still waits was given up by its client, or it would not have sent another one.
+  // The client has abandoned any sync that is still waiting, or it would not have sent another one.
   answerSync(turn, member, syncError(ErrorCode.REBALANCE_IN_PROGRESS))
   member.syncTicket = ticket
   synced(context, group, member)
@@ -54,7 +54,7 @@ export const sync = (
   turn.append(groupRecord(group, assignments))
 }
 
-/** The record of an assignment is committed: it holds from now on, unless the group has moved on. */
+/** Applies an assignment whose record was committed, unless the group has started another rebalance. */
 export const assignmentCommitted = (
   context: ClassicContext,
   turn: GroupTurn,
@@ -75,7 +75,7 @@ export const assignmentCommitted = (
   }
 }
 
-/** The record of an assignment was not committed: the members learn it and join again. */
+/** Handles an assignment whose record was not committed: the members get the error and rejoin. */
 export const assignmentLost = (
   context: ClassicContext,
   turn: GroupTurn,

@@ -1,9 +1,10 @@
 /**
- * Members of a consumer group that speak the classic protocol (KIP-848, online migration).
+ * Support for classic protocol members in a consumer group (KIP-848 online migration).
  *
- * Their generation is their member epoch, their assignment comes from the server; none of them leads, and none waits: a
- * join is one step towards the target, a sync tells what the member has, a heartbeat says when there is reason to join
- * again. Who is told to join must do so within its rebalance timeout, and then sync within the same, or is removed.
+ * Their generation is their member epoch, and the server computes their assignment. None of them is the leader, and
+ * their requests never wait. A join takes one reconciliation step toward the target, a sync returns the current
+ * assignment, and a heartbeat reports when the member must rejoin. A member that is asked to rejoin must join within
+ * its rebalance timeout and then sync within the same timeout, or it is removed.
  */
 import type { Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
@@ -88,13 +89,16 @@ const refuse = (context: ConsumerContext, group: ConsumerGroup, command: JoinCom
   if (memberId === "" && groupInstanceId === null && command.requireKnownMemberId) {
     return joinError(ErrorCode.MEMBER_ID_REQUIRED, command.kafkaUuid)
   }
-  // Any id will do for a dynamic member: the one it was given just now is remembered by nobody.
+  // A dynamic member can use any id, because the coordinator does not store the id that it just assigned.
   if (memberId === "" || groupInstanceId === null) return undefined
   const stranger = refuseStranger(group, memberId, groupInstanceId)
   return stranger === undefined ? undefined : joinError(stranger.errorCode, memberId)
 }
 
-/** Whether the members of the classic protocol, itself included if it is one, have a protocol in common with it. */
+/**
+ * Whether the joining member has a protocol in common with all classic members, including itself if it is already a
+ * member.
+ */
 const supportsProtocols = (group: ConsumerGroup, { protocolType, protocols }: JoinCommand): boolean => {
   if (protocolType !== CONSUMER_PROTOCOL_TYPE) return false
   const offers = new Map<string, number>()
@@ -104,7 +108,10 @@ const supportsProtocols = (group: ConsumerGroup, { protocolType, protocols }: Jo
   return protocols.some(({ name }) => (offers.get(name) ?? 0) === group.classicMembers)
 }
 
-/** The last member of the consumer protocol is replaced by one of the classic protocol: that one joins a classic group. */
+/**
+ * Downgrades the group if a classic member is replacing the last consumer protocol member. Returns the classic group to
+ * join, if any.
+ */
 const downgradeByReplacement = (
   context: ConsumerContext,
   turn: GroupTurn,
@@ -136,7 +143,7 @@ const join = (
     clientId: command.clientId,
     clientHost: command.clientHost,
     subscribedTopicNames: sortedNames(subscription.topics),
-    // It cannot say one; that of a member whose place it takes goes with it.
+    // The classic protocol cannot send a regular expression, and a replaced member's expression is dropped.
     subscribedTopicRegex: "",
     rebalanceTimeoutMs: command.rebalanceTimeoutMs,
     serverAssignor: before?.serverAssignor ?? null,
@@ -181,7 +188,7 @@ export const syncWithConsumerGroup = (
   const otherName = command.protocolName !== null && command.protocolName !== protocol?.name
   if (otherType || otherName) return syncError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   const { memberEpoch, state, assigned } = currentOf(group, memberId)
-  // A member that has partitions to give up has joined already, and is told to join again when it has given them up.
+  // A member with partitions to revoke has already joined. It is asked to rejoin after it has revoked them.
   if (group.targetEpoch > memberEpoch && state !== MemberState.UNREVOKED_PARTITIONS) {
     expectJoin(context, turn, group, memberId, member)
     return syncError(ErrorCode.REBALANCE_IN_PROGRESS)
@@ -208,7 +215,7 @@ export const beatInConsumerGroup = (
   if (error !== ErrorCode.NONE) return error
   const member = group.members.get(memberId)!
   renewSession(context, turn, group.groupId, memberId, member)
-  // Where no member of the consumer protocol is left, nobody else brings the target up to date.
+  // If only classic members remain, nothing else would update the target assignment.
   refreshSubscriptions(context, turn, group, false)
   refreshTarget(context, turn, group)
   const { memberEpoch, state } = currentOf(group, memberId)
@@ -237,7 +244,7 @@ export const leaveConsumerGroup = (
   return { _tag: "Leave", errorCode: ErrorCode.NONE, members }
 }
 
-/** An operator removes a static member by its instance id alone. */
+/** Resolves a leaving member's id. An operator can remove a static member by its instance id alone. */
 const identify = (group: ConsumerGroup, { memberId, groupInstanceId }: LeavingMember) => {
   const named = memberId === "" ? (holderOf(group, groupInstanceId) ?? "") : memberId
   const stranger = refuseStranger(group, named, groupInstanceId)
@@ -267,7 +274,7 @@ const expectJoin = (
   context.timers.start("Join", groupId, memberId, turn.now + member.rebalanceTimeoutMs)
 }
 
-/** Whether somebody still holds any of what the member is to have. */
+/** Whether another member still owns any partition in this member's target. */
 const waits = (group: ConsumerGroup, memberId: string): boolean => {
   const current = currentOf(group, memberId)
   for (const [topicId, partitions] of group.targetOf(memberId)) {

@@ -1,5 +1,6 @@
 /**
- * The bytes that members of the classic protocol exchange, written and read by the coordinator on behalf of a consumer group.
+ * The subscription and assignment formats of the classic protocol, which the coordinator reads and writes for classic
+ * members of a consumer group.
  */
 
 import { ProtocolError } from "../../protocol/ProtocolError.ts"
@@ -9,7 +10,7 @@ import type { TopicsView } from "./ConsumerEnvironment.ts"
 import type { Partitions } from "./ConsumerRecord.ts"
 import type { TopicPartitions } from "./PartitionSets.ts"
 
-/** undefined: the bytes are not those of a consumer. */
+/** Parses a subscription. Returns undefined if the bytes are not a consumer subscription. */
 export const readSubscription = (metadata: Uint8Array): ConsumerProtocolSubscription | undefined => {
   try {
     return decodeVersionedLenient(ConsumerProtocolSubscription, metadata)
@@ -19,7 +20,7 @@ export const readSubscription = (metadata: Uint8Array): ConsumerProtocolSubscrip
   }
 }
 
-/** What the member says that it owns, as far as the topics still exist. */
+/** Returns the partitions that the member reports as owned, for topics that still exist. */
 export const ownedOf = (
   subscription: ConsumerProtocolSubscription,
   topics: TopicsView
@@ -32,7 +33,7 @@ export const ownedOf = (
   return owned
 }
 
-/** In the version of the member's own subscription. Topics that are gone have no name and are left out. */
+/** Encodes an assignment in the version of the member's subscription. Deleted topics have no name and are omitted. */
 export const assignmentFor = (partitions: Partitions, topics: TopicsView, metadata: Uint8Array): Uint8Array => {
   const { first, last } = ConsumerProtocolAssignment.versions
   const wanted = metadata.length < 2 ? first : new DataView(metadata.buffer, metadata.byteOffset).getInt16(0)

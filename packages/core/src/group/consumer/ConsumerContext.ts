@@ -1,5 +1,5 @@
 /**
- * What every decision about consumer groups works with, and the one way in which it writes.
+ * The context shared by all consumer group decisions, and `write`, the only way for them to write a record.
  */
 import { assert } from "../../base/Assert.ts"
 import type { ClassicContext, GroupTurn } from "../classic/Rebalance.ts"
@@ -23,11 +23,11 @@ export interface ConsumerContext {
   readonly table: GroupTable
   readonly journal: Journal
   readonly timers: MemberTimers
-  /** How often the topics have changed; a group that saw fewer changes looks again. */
+  /** The number of topic changes so far. A group that has seen fewer refreshes its subscriptions. */
   topicChanges: number
 }
 
-/** Appends the record; whatever is decided from here on finds it in effect. */
+/** Appends the record and applies it immediately, so that later decisions see its effect. */
 export const write = (
   context: ConsumerContext,
   turn: GroupTurn,
@@ -39,11 +39,11 @@ export const write = (
 
 export const consumerGroup = (context: ConsumerContext, groupId: string): ConsumerGroup => {
   const group = context.table.get(groupId)?.group
-  assert(group?.type === "consumer", `${groupId} is a group of the consumer protocol`)
+  assert(group?.type === "consumer", `${groupId} must be a consumer group`)
   return group
 }
 
-/** Where a member begins: nothing given, nothing owed. */
+/** The initial assignment of a member: nothing assigned and nothing to revoke. */
 export const NO_ASSIGNMENT: CurrentAssignment = {
   memberEpoch: 0,
   previousMemberEpoch: 0,
@@ -55,7 +55,7 @@ export const NO_ASSIGNMENT: CurrentAssignment = {
 export const currentOf = (group: ConsumerGroup, memberId: string): CurrentAssignment =>
   group.currents.get(memberId) ?? NO_ASSIGNMENT
 
-/** The member was heard of: its session begins anew. */
+/** Restarts the member's session timer. */
 export const renewSession = (
   context: ConsumerContext,
   turn: GroupTurn,

@@ -1,6 +1,6 @@
 /**
- * What consumer groups need to know of the world: topics, configuration, regular expressions. All of it is an argument, so
- * that the machine stays pure; the topics of an answer are those of the moment at which it is decided.
+ * The external inputs of consumer groups: topics, configuration and regular expressions. They are passed in so that the
+ * state machine stays pure. A response reflects the topics at the time of its decision.
  */
 import type { ConsumerGroupSettings } from "../../config/GroupConfig.ts"
 import type { Asker } from "../../security/Authorizer.ts"
@@ -11,12 +11,12 @@ import { uniformAssignor } from "../assignor/UniformAssignor.ts"
 export interface TopicView {
   readonly name: string
   readonly topicId: string
-  /** How many. */
+  /** The partition count. */
   readonly partitions: number
 }
 
 export interface TopicsView {
-  /** Names this state of the topics in records; it never falls. */
+  /** The version of the topic metadata, which is stored in records. It never decreases. */
   readonly version: number
   readonly topic: (name: string) => TopicView | undefined
   readonly topicById: (topicId: string) => TopicView | undefined
@@ -28,24 +28,27 @@ export interface RegexMatcher {
   readonly matches: (name: string) => boolean
 }
 
-/** RE2 syntax, in linear time: the expressions are the clients'. `reason`: why it is not a regular expression. */
+/**
+ * Compiles an expression in RE2 syntax. Matching must take linear time, because clients supply the expressions.
+ * `reason` says why a pattern is invalid.
+ */
 export type CompileRegex = (pattern: string) => RegexMatcher | { readonly reason: string }
 
 export type AssignorName = "uniform" | "range"
 
-/** `group.consumer.migration.policy`: in which direction a group with members may change its protocol. */
+/** `group.consumer.migration.policy`: the directions in which a non-empty group can switch protocols. */
 export type MigrationPolicy = "bidirectional" | "upgrade" | "downgrade" | "disabled"
 
 export interface ConsumerEnvironment {
   readonly topics: () => TopicsView
   readonly compileRegex: CompileRegex
-  /** Whether a member may know that the topic is there. */
+  /** Whether the client has permission to describe the topic. */
   readonly mayDescribe: (asker: Asker, topic: string) => boolean
-  /** What of the broker's and the group's own configuration is in force for a group. */
+  /** Returns a group's effective settings, from its own configuration and the broker's. */
   readonly settingsOf: (groupId: string) => ConsumerGroupSettings
   /** `group.consumer.max.size` */
   readonly membersMax: number
-  /** `group.consumer.assignors`: the first is used where no member prefers one. */
+  /** `group.consumer.assignors`. The first is used if no member has a preference. */
   readonly assignors: ReadonlyArray<AssignorName>
   readonly migrationPolicy: MigrationPolicy
 }
@@ -74,20 +77,25 @@ export const mayUpgrade = (policy: MigrationPolicy): boolean => policy === "bidi
 
 export const mayDowngrade = (policy: MigrationPolicy): boolean => policy === "bidirectional" || policy === "downgrade"
 
-/** Topics that one member may name. */
+/** The maximum number of topics that one member can subscribe to by name. */
 export const SUBSCRIBED_TOPICS_MAX = 10_000
 
-/** What these names may add up to: they are one record, which must fit a batch. */
+/** The maximum total length of a member's topic names. They are stored in one record, which must fit in a batch. */
 export const SUBSCRIBED_CHARACTERS_MAX = 256 * 1024
 
-/** Topic names are shorter. */
+/** The maximum length of a topic name. */
 export const TOPIC_NAME_LENGTH_MAX = 249
 
-/** Member, instance and rack ids, and regular expressions; records hold them once for each member. */
+/**
+ * The maximum length of member ids, instance ids, rack ids and regular expressions, which are stored for every member.
+ */
 export const IDENTITY_LENGTH_MAX = 4_096
 
-/** Least time between two looks at all topics for the regular expressions of one group. */
+/** The minimum time between two scans of all topics for one group's regular expressions. */
 export const REGEX_REFRESH_INTERVAL_MS = 10_000
 
-/** After this long all topics are looked at although none has changed: the rights of members may have. */
+/**
+ * Regular expressions are resolved again after this time even if no topic has changed, because members' permissions may
+ * have changed.
+ */
 export const REGEX_RIGHTS_INTERVAL_MS = 600_000

@@ -1,14 +1,14 @@
 /**
- * The durable state of one group of the consumer protocol (KIP-848), and what can be counted from it.
+ * The durable state of one consumer group (KIP-848), and the counts derived from it.
  *
  * ```
  *   members' subscriptions ──change──▶ epoch ──assignor──▶ target epoch, targets ──heartbeats──▶ current assignments
  * ```
- * The state is the sum of its records: `apply` takes one, and answers with the record that takes it back. Nothing else
- * changes it. What to write is decided by the modules beside this one; timers are kept by `Timers.ts`. Members are ordered
- * by their arrival, which makes every answer's order deterministic.
+ * The state changes only through records: `apply` applies one and returns the record that undoes it. The neighboring
+ * modules decide what to write, and `MemberTimers.ts` manages the timers. Members are kept in join order, which makes
+ * the order in every response deterministic.
  *
- * A group that has no record is Dead; that state has no object.
+ * A group without records is Dead; no object represents that state.
  */
 import type {
   ConsumerRecord,
@@ -25,7 +25,10 @@ export type ConsumerGroupState = "Empty" | "Assigning" | "Reconciling" | "Stable
 export class ConsumerGroup {
   readonly type = "consumer"
   readonly groupId: string
-  /** Rises with each change of subscriptions or of subscribed topics; undefined: no record says it. */
+  /**
+   * The group epoch. It increases whenever a subscription or a subscribed topic changes. Undefined if no record has set
+   * it.
+   */
   #epoch: number | undefined
   #metadataHash = 0
   #targetEpoch: number | undefined
@@ -36,15 +39,18 @@ export class ConsumerGroup {
   readonly #regexes = new Map<string, ResolvedRegex>()
   /** instanceId → memberId. Invariant: each value is a key of `members`. */
   readonly #staticMembers = new Map<string, string>()
-  /** Topic name → members that name it; regular expressions likewise. */
+  /** Topic name → number of members subscribed to it. The next map does the same for regular expressions. */
   readonly #subscribers = new Map<string, number>()
   readonly #regexSubscribers = new Map<string, number>()
-  /** topicId → partition → members that have it or have yet to give it up. One, unless records were lost. */
+  /**
+   * topicId → partition → number of members that own it or have yet to revoke it. The count is 1 unless records were
+   * lost.
+   */
   readonly #owners = new Map<string, Map<number, number>>()
   #classicMembers = 0
-  /** The state of the topics against which subscriptions were last looked at; not durable, nor is what follows. */
+  /** The topic change count at the last subscription refresh. This field and the next are not durable. */
   topicsSeen = -1
-  /** When regular expressions that could not be looked at then are due. */
+  /** When a postponed refresh of the regular expressions is due. */
   regexesDueAt = Number.POSITIVE_INFINITY
 
   constructor(groupId: string) {
@@ -60,7 +66,7 @@ export class ConsumerGroup {
   get targetEpoch(): number {
     return this.#targetEpoch ?? 0
   }
-  /** 0: nobody knows. */
+  /** When the target assignment was computed, or 0 if unknown. */
   get targetTimestamp(): number {
     return this.#targetTimestamp
   }
@@ -89,7 +95,7 @@ export class ConsumerGroup {
     return this.#classicMembers
   }
 
-  /** Whether the log holds anything of this group. */
+  /** Whether the log has any record for this group. */
   get isPersisted(): boolean {
     return (
       this.#epoch !== undefined ||
@@ -117,7 +123,7 @@ export class ConsumerGroup {
     return this.#targets.get(memberId) ?? NO_PARTITIONS
   }
 
-  /** Whether somebody else than `current` has the partition or has yet to give it up. */
+  /** Whether a member other than the one with assignment `current` owns the partition or has yet to revoke it. */
   isHeldByOthers(topicId: string, partition: number, current: CurrentAssignment): boolean {
     const owners = this.#owners.get(topicId)?.get(partition) ?? 0
     const own =
@@ -126,7 +132,7 @@ export class ConsumerGroup {
     return owners > own
   }
 
-  /** The topics that a member subscribes to, by name or by regular expression, whether they exist or not. */
+  /** Yields the topics that a member subscribes to, by name or by regular expression, whether or not they exist. */
   *topicsOf(member: MemberMetadata): IterableIterator<string> {
     yield* member.subscribedTopicNames
     const regex = member.subscribedTopicRegex
@@ -135,7 +141,7 @@ export class ConsumerGroup {
     for (const topic of this.#regexes.get(regex)?.topics ?? []) if (!names.has(topic)) yield topic
   }
 
-  /** The topics that any member subscribes to. */
+  /** Returns the topics that any member subscribes to. */
   subscribedTopics(): ReadonlySet<string> {
     const topics = new Set(this.#subscribers.keys())
     for (const regex of this.#regexSubscribers.keys()) {
@@ -144,7 +150,7 @@ export class ConsumerGroup {
     return topics
   }
 
-  /** Takes one record; the answer undoes it. */
+  /** Applies a record and returns the record that undoes it. */
   apply(record: ConsumerRecord): ConsumerRecord {
     switch (record._tag) {
       case "ConsumerGroupMetadata": {

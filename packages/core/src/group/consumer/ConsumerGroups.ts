@@ -1,12 +1,12 @@
 /**
- * The consumer protocol's part of the group machine: dispatch, timers, and what a lost write leaves behind.
+ * The consumer protocol's part of the group state machine: dispatch, timers, and rollback after a failed write.
  *
- * Durable state is in each `ConsumerGroup`. What is decided takes effect through the journal; the machine confirms each
- * record when it is replayed, or has it taken back.
+ * Each `ConsumerGroup` holds its own durable state. Decisions take effect immediately through the journal. The state
+ * machine confirms each record when it is replayed, or rolls it back.
  *
- * A target of many members does not fit one batch, so decisions are divisible. A beginning of one is safe: the epoch of the
- * target is behind its shares, so that it is computed again, and no share lets a member own what another one holds. A member
- * whose records were cut off joins anew.
+ * The target assignment of a large group does not fit in one batch, so decisions are divisible. Committing only a
+ * prefix is safe. The target epoch is written after the member targets, so a partial target is recomputed, and no
+ * target lets a member own a partition that another member holds. A member whose records were lost rejoins.
  */
 import { assert } from "../../base/Assert.ts"
 import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
@@ -46,7 +46,7 @@ export class ConsumerGroups {
   readonly context: ConsumerContext
   readonly table: GroupTable
   readonly #heap = new DeadlineHeap<MemberTimerEvent>()
-  /** Decisions without records, known by their empty lists. */
+  /** Rolled-back decisions that have no records, identified by their empty record arrays. */
   readonly #takenBack = new WeakSet<ReadonlyArray<GroupRecord>>()
   readonly #journal = new Journal()
 
@@ -61,7 +61,7 @@ export class ConsumerGroups {
     consumerHeartbeat(this.context, turn, ticket, command)
   }
 
-  /** What a member of the classic protocol asks of a consumer group. */
+  /** Handles a classic protocol request for a consumer group. */
   member(
     turn: GroupTurn,
     ticket: Ticket,
@@ -91,9 +91,9 @@ export class ConsumerGroups {
     this.context.topicChanges++
   }
 
-  /** Tombstones of the group; those of its offsets come first and are the caller's. */
+  /** Writes the group's tombstones. The caller must first write the tombstones for its offsets. */
   delete(turn: GroupTurn, group: ConsumerGroup): void {
-    assert(group.members.size === 0, "only an empty group is deleted")
+    assert(group.members.size === 0, "a group must be empty to be deleted")
     deleteGroupRecords(this.context, turn, group)
   }
 
@@ -107,30 +107,35 @@ export class ConsumerGroups {
     return this.#journal.isInFlight(groupId)
   }
 
-  /** True when the record has had its effect already. */
+  /** Confirms a committed record. Returns true if it has already taken effect. */
   confirm(record: GroupRecord): boolean {
     return this.#journal.confirm(record)
   }
 
-  /** A decision without records may tell a member what is still in flight for its group: it is taken back with that. */
+  /**
+   * A decision without records can still expose the group's in-flight state to a member, so it must be rolled back with
+   * that state.
+   */
   restsOn(records: ReadonlyArray<GroupRecord>, groupId: string): void {
     if (records.length > 0 || !this.#journal.isInFlight(groupId)) return
     this.#journal.stageWithLast(groupId, () => this.#takenBack.add(records))
   }
 
-  /** Whether what was decided is still in effect: it is not when something that it was built on was taken back. */
+  /** Whether a decision is still in effect. It is not if a decision that it depends on was rolled back. */
   holds(records: ReadonlyArray<GroupRecord>): boolean {
     if (this.#takenBack.has(records)) return false
     return records.every((record) => !isConsumerRecord(record) || this.#journal.has(record))
   }
 
-  /** The records are not in the log: everything is as if they had never been decided, but for time. */
+  /**
+   * Rolls back records that were not committed. Everything except the timers returns to its state before the decision.
+   */
   takeBack(turn: GroupTurn, records: ReadonlyArray<GroupRecord>, told: ErrorCode): void {
     for (const groupId of this.#journal.takeBack(records)) {
       const group = this.table.get(groupId)?.group
       if (group?.type === "consumer") {
         this.#keepTime(turn, group)
-        // What was seen of the topics may be what was lost.
+        // The lost records may include the result of the last subscription refresh.
         group.topicsSeen = -1
       } else if (group !== undefined && group.members.size > 0) {
         for (const member of group.members.values()) {
@@ -144,7 +149,7 @@ export class ConsumerGroups {
     }
   }
 
-  /** Members that the log holds are taken as alive for one session. */
+  /** Starts the timers after loading. Members found in the log count as alive for one session timeout. */
   loaded(turn: GroupTurn): void {
     for (const { group } of this.table.entries.values()) if (group.type === "consumer") this.#keepTime(turn, group)
   }
@@ -153,7 +158,7 @@ export class ConsumerGroups {
     return this.#heap.nextDeadline()
   }
 
-  /** Takes one timer that ran out; the group in which something may have changed, undefined when none is left. */
+  /** Handles one expired timer. Returns the id of the affected group, or undefined if no timer has expired. */
   tick(turn: GroupTurn): string | undefined {
     const event = this.#heap.popExpired(turn.now)
     if (event === undefined) return undefined
@@ -162,13 +167,16 @@ export class ConsumerGroups {
     const group = this.table.get(groupId)?.group
     assert(
       group?.type === "consumer" && group.members.has(memberId),
-      `a timer of ${memberId} of ${groupId} outlived it`
+      `a timer outlived member ${memberId} of ${groupId}`
     )
     remove(this.context, turn, group, new Set([memberId]))
     return groupId
   }
 
-  /** Every member has a session, and one that has partitions to give up the time to do so; nobody else has timers. */
+  /**
+   * Resets the group's timers: a session timer for each member, a rebalance timer for each member with partitions to
+   * revoke, and no others.
+   */
   #keepTime(turn: GroupTurn, group: ConsumerGroup): void {
     const { timers } = this.context
     const { groupId } = group

@@ -1,9 +1,9 @@
 /**
- * Committed offsets of consumer groups: who may commit and fetch, and what expires or may be deleted.
+ * Committed offsets of consumer groups: validation of commits and fetches, and expiration.
  *
- * A commit carries the member's epoch. An older one is taken all the same for a partition that the member has had since:
- * a member that is moved to a new epoch while its commit is under way loses nothing. Without members anybody commits who
- * claims no epoch.
+ * A commit carries the member's epoch. An older epoch is still accepted for a partition that the member has owned since
+ * that epoch, so a commit that is in flight during an epoch bump does not fail. If the group is empty, any client can
+ * commit without an epoch.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { CommitCommand, OffsetToCommit } from "../Commands.ts"
@@ -15,7 +15,7 @@ import type { ConsumerGroup } from "./ConsumerGroup.ts"
 
 const ALL_MAY = (): ErrorCode => ErrorCode.NONE
 
-/** The code that refuses the whole commit, or what says so of each offset. */
+/** Returns an error code for the whole commit, or a function that checks each offset. */
 export const validateConsumerCommit = (
   group: ConsumerGroup,
   topics: TopicsView,
@@ -40,7 +40,9 @@ export const validateConsumerCommit = (
   }
 }
 
-/** `memberEpoch` below 0 without a member id: somebody who is no member, a tool. */
+/**
+ * Validates an offset fetch. A negative `memberEpoch` without a member id means a non-member, such as an admin tool.
+ */
 export const validateConsumerFetch = (
   group: ConsumerGroup,
   memberId: string | null,
@@ -51,7 +53,10 @@ export const validateConsumerFetch = (
   return currentOf(group, memberId).memberEpoch === memberEpoch ? ErrorCode.NONE : ErrorCode.STALE_MEMBER_EPOCH
 }
 
-/** Tombstones of what expired; `isLeft`: something is left of the group. Offsets of subscribed topics never expire. */
+/**
+ * Returns tombstones for the expired offsets. `isLeft` is true if the group still has offsets or members. Offsets of
+ * subscribed topics never expire.
+ */
 export const planConsumerExpiry = (
   group: ConsumerGroup,
   offsets: OffsetTable,

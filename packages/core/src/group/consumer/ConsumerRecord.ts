@@ -1,18 +1,22 @@
 /**
- * The records that hold a group of the consumer protocol (KIP-848), as plain data: one kind for each thing that changes alone.
+ * The records of a consumer group (KIP-848), as plain data. Each independently changing part of the state has its own
+ * record type.
  *
- * A `null` value is a tombstone. A value is never changed after it was made: group, log and tests share it. Together the
- * records of a group are its whole durable state, so the inverse of a record is the record that was there before it.
+ * A `null` value is a tombstone. Values are immutable, because the group, the log and tests share them. A group's
+ * records are its entire durable state, so the inverse of a record is the previous record with the same key.
  */
 import type { JoinProtocol } from "../Commands.ts"
 
 /** topicId → partitions, ascending. */
 export type Partitions = ReadonlyMap<string, ReadonlyArray<number>>
 
-/** topicId → partition → the epoch at which the member was given it. Commits with an older member epoch are refused. */
+/**
+ * topicId → partition → the epoch at which it was assigned to the member. Commits with an older member epoch are
+ * rejected.
+ */
 export type EpochPartitions = ReadonlyMap<string, ReadonlyMap<number, number>>
 
-/** What a member needs to be told that it is to join, sync and beat as a member of a classic group. */
+/** The extra metadata of a member that uses the classic JoinGroup, SyncGroup and Heartbeat requests. */
 export interface ClassicMemberMetadata {
   readonly sessionTimeoutMs: number
   /** In the member's order of preference; at least one. All carry the same subscription. */
@@ -24,42 +28,42 @@ export interface MemberMetadata {
   readonly rackId: string | null
   readonly clientId: string
   readonly clientHost: string
-  /** Ascending and distinct. */
+  /** Sorted and distinct. */
   readonly subscribedTopicNames: ReadonlyArray<string>
-  /** "" or null: none. */
+  /** "" or null if there is none. */
   readonly subscribedTopicRegex: string | null
   readonly rebalanceTimeoutMs: number
-  /** null: whatever the broker prefers. */
+  /** null means the broker's default. */
   readonly serverAssignor: string | null
-  /** null: the member speaks the consumer protocol. */
+  /** null if the member uses the consumer protocol. */
   readonly classic: ClassicMemberMetadata | null
 }
 
-/** Where a member is on its way to its target; the numbers are those of the log. */
+/** A member's reconciliation state. The numbers are stored in the log. */
 export const MemberState = {
-  /** It has what its epoch says. */
+  /** The member has the full assignment for its epoch. */
   STABLE: 0,
-  /** It must give partitions up before it may enter the next epoch. */
+  /** The member must revoke partitions before it can advance to the next epoch. */
   UNREVOKED_PARTITIONS: 1,
-  /** It is in the target's epoch and waits for partitions that others have not given up yet. */
+  /** The member is at the target epoch and is waiting for other members to release partitions. */
   UNRELEASED_PARTITIONS: 2
 } as const
 export type MemberState = (typeof MemberState)[keyof typeof MemberState]
 
 export interface CurrentAssignment {
-  /** -2: a static member that left for a while. */
+  /** -2 for a static member that has left temporarily. */
   readonly memberEpoch: number
   readonly previousMemberEpoch: number
-  /** A state that this version does not know is kept as it is; its member is made to join again. */
+  /** A `MemberState`. An unknown value is preserved, and the member is forced to rejoin. */
   readonly state: number
   readonly assigned: EpochPartitions
   readonly pendingRevocation: EpochPartitions
 }
 
 export interface ResolvedRegex {
-  /** Ascending. */
+  /** Sorted. */
   readonly topics: ReadonlyArray<string>
-  /** Which state of the topics it was resolved against; never falls. */
+  /** The version of the topic metadata that the expression was resolved against. It never decreases. */
   readonly version: number
   readonly timestamp: number
 }
@@ -72,13 +76,15 @@ interface Of<Tag extends string, Value> {
 
 export interface GroupEpoch {
   readonly epoch: number
-  /** Of the subscribed topics as the group last saw them; how it is made is the writer's own business. */
+  /**
+   * A hash of the subscribed topics at the last refresh. The hash function is up to the broker that writes the record.
+   */
   readonly metadataHash: number
 }
 
 export interface TargetEpoch {
   readonly assignmentEpoch: number
-  /** 0 in records of brokers that did not write it. */
+  /** 0 in records from brokers that did not write this field. */
   readonly assignmentTimestamp: number
 }
 

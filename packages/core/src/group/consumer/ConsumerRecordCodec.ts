@@ -1,11 +1,11 @@
 /**
- * Records of consumer groups to and from the bytes of `__consumer_offsets`, exactly as Kafka writes them.
+ * Encodes and decodes the consumer group records in `__consumer_offsets`. The bytes match Kafka's exactly.
  *
  * ```text
- * key   int16 type: 3 group epoch, 5 member, 6 target epoch, 7 target of a member, 8 current state of a member, 16 regex
+ * key   int16 type: 3 group epoch, 5 member, 6 target epoch, 7 member target, 8 current member assignment, 16 regex
  * value int16 version 0, …
  * ```
- * Type 4, the partitions of subscribed topics, was given up for a hash in type 3; its records are skipped.
+ * Kafka replaced type 4 (the partitions of subscribed topics) with a hash in type 3, so type 4 records are skipped.
  */
 import {
   ConsumerGroupCurrentMemberAssignmentKey,
@@ -129,7 +129,10 @@ const withEpochs = (partitions: EpochPartitions) =>
     assignmentEpochs: [...epochs.values()]
   }))
 
-/** undefined: not a record of a consumer group. Throws `ProtocolError` when the bytes are not what their type says. */
+/**
+ * Decodes a record, or returns undefined if it is not a consumer group record. Throws `ProtocolError` if the bytes do
+ * not match their type.
+ */
 export const decodeConsumerRecord = (
   type: number,
   key: Uint8Array,
@@ -207,7 +210,10 @@ const decodeCurrent = (bytes: Uint8Array): CurrentAssignment => {
   }
 }
 
-/** Brokers before 4.3 wrote no epochs: the member's own is the latest that a partition can have been given at. */
+/**
+ * Brokers before Kafka 4.3 wrote no assignment epochs. The fallback is the member epoch, the latest at which a
+ * partition can have been assigned.
+ */
 const ownEpochs = (
   topics: ReadonlyArray<{
     readonly topicId: string

@@ -1,5 +1,5 @@
 /**
- * What ConsumerGroupDescribe shows of a group. Nothing here changes anything.
+ * The read-only view of a consumer group that ConsumerGroupDescribe returns.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { currentOf } from "./ConsumerContext.ts"
@@ -24,7 +24,7 @@ export interface ConsumerMemberDescription {
   readonly subscribedTopicRegex: string | null
   readonly assignment: ReadonlyArray<DescribedPartitions>
   readonly targetAssignment: ReadonlyArray<DescribedPartitions>
-  /** 0 classic protocol, 1 consumer protocol. */
+  /** 0 for the classic protocol, 1 for the consumer protocol. */
   readonly memberType: number
 }
 
@@ -80,7 +80,7 @@ export const noConsumerGroup = (groupId: string, errorMessage: string): Consumer
   members: []
 })
 
-/** Partitions of a topic that is gone are nobody's business any more. */
+/** Adds topic names, and omits the partitions of deleted topics. */
 const named = (owned: ReadonlyArray<TopicPartitions>, topics: TopicsView): ReadonlyArray<DescribedPartitions> => {
   const described: Array<DescribedPartitions> = []
   for (const { topicId, partitions } of owned) {

@@ -1,8 +1,9 @@
 /**
- * Members of a consumer group go: by their own word, by an operator's, or because they were not heard of in time.
+ * Removal of members from a consumer group, because they leave, an operator removes them, or they time out.
  *
- * Whoever goes gives up what it had at once, and the group's epoch rises. A static member may leave for a while: it keeps
- * everything until its session ends. When only members of the classic protocol remain, the group becomes a classic one.
+ * A removed member releases its partitions immediately, and the group epoch increases. A static member can leave
+ * temporarily and keeps its partitions until its session expires. If only classic members remain, the group is
+ * downgraded to a classic group.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
@@ -45,8 +46,8 @@ export const leave = (
 }
 
 /**
- * A process that is gone owns nothing: it has nothing to give up any more. What it kept is its successor's whatever epoch
- * that one commits with, so it counts as given in epoch 0, as in Kafka 4.3.
+ * Marks a static member as temporarily gone. Its process has stopped, so it has nothing left to revoke. Its successor
+ * may commit with any epoch, so the retained partitions get assignment epoch 0, as in Kafka 4.3.
  */
 const leaveForAWhile = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup, memberId: string): void => {
   const { groupId } = group
@@ -61,7 +62,7 @@ const leaveForAWhile = (context: ConsumerContext, turn: GroupTurn, group: Consum
   write(context, turn, { _tag: "ConsumerGroupCurrentMemberAssignment", groupId, memberId, value })
 }
 
-/** Takes the members out of the group, together. */
+/** Removes the members from the group in one step. */
 export const remove = (
   context: ConsumerContext,
   turn: GroupTurn,

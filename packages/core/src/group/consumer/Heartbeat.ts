@@ -1,11 +1,11 @@
 /**
- * ConsumerGroupHeartbeat (KIP-848): a member joins, reports what it owns and what it subscribes to, and is told what it
- * shall have.
+ * ConsumerGroupHeartbeat (KIP-848): a member joins, reports its subscription and owned partitions, and receives its
+ * assignment.
  *
- * Each heartbeat does what is due, in this order: the member's own record, the group's epoch, the target, one step of this
- * member towards it. Everybody else moves at its own heartbeats. The answer carries an assignment when the member asks for
- * everything or when it changed; a member whose answer was lost comes with the epoch before, and is accepted as long as it
- * owns nothing that it is not given.
+ * Each heartbeat performs any pending updates, in this order: the member's record, the group epoch, the target
+ * assignment, and one reconciliation step for this member. Other members advance on their own heartbeats. The response
+ * includes the assignment if it changed or if the member sent a full request. A member that missed a response sends its
+ * previous epoch, which is accepted as long as it owns only partitions that are assigned to it.
  */
 import type { Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
@@ -85,7 +85,7 @@ const heartbeat = (
   }
 }
 
-/** A member that has changed to the consumer protocol says everything by heartbeats. */
+/** A member that has switched to the consumer protocol no longer sends JoinGroup or SyncGroup. */
 const stopClassicTimers = (context: ConsumerContext, groupId: string, memberId: string): void => {
   context.timers.stop("Join", groupId, memberId)
   context.timers.stop("Sync", groupId, memberId)
@@ -97,7 +97,7 @@ const asksForAll = ({ memberEpoch, ...command }: ConsumerHeartbeatCommand): bool
     (command.subscribedTopicNames !== null || command.subscribedTopicRegex !== null) &&
     command.topicPartitions !== null)
 
-/** Everything that speaks against the heartbeat; from here on it is carried out. */
+/** Returns the error for a heartbeat that must be rejected. If there is none, the heartbeat will be applied. */
 const refuse = (
   context: ConsumerContext,
   command: ConsumerHeartbeatCommand,
@@ -107,13 +107,13 @@ const refuse = (
   const joins = command.memberEpoch === JOIN_EPOCH
   const group = context.table.get(groupId)?.group
   if (group === undefined) {
-    // Kafka says GROUP_ID_NOT_FOUND, which ends a consumer for good. A group is gone when its members slept too long, or when
-    // the broker began anew: who is told that it is unknown joins again.
+    // Kafka returns GROUP_ID_NOT_FOUND, which is fatal for a consumer. A group can disappear if its members pause too
+    // long or the broker is reset, so return UNKNOWN_MEMBER_ID, which makes the consumer rejoin.
     if (!joins) return consumerHeartbeatError(ErrorCode.UNKNOWN_MEMBER_ID, `Consumer group ${groupId} not found.`)
     if (context.table.entries.size < GROUPS_MAX) return undefined
     return consumerHeartbeatError(
       ErrorCode.COORDINATOR_NOT_AVAILABLE,
-      "The coordinator holds as many groups as it can."
+      "The coordinator has reached its maximum number of groups."
     )
   }
   if (group.type === "classic") {
@@ -139,7 +139,8 @@ const refuseJoin = (
   memberId: string
 ): ConsumerHeartbeatResult | undefined => {
   const holder = instanceId === null ? undefined : group.staticMembers.get(instanceId)
-  // The same id is the same process, whose answer was lost; Kafka makes it wait until its own session ends.
+  // The same member id means the same process, retrying after a lost response. Kafka would make it wait until its own
+  // session expires.
   if (holder === undefined || holder === memberId || group.members.get(holder)!.classic !== null) return undefined
   if (currentOf(group, holder).memberEpoch === STATIC_LEAVE_EPOCH) return undefined
   return consumerHeartbeatError(
@@ -159,7 +160,7 @@ const refuseBeat = (
   const received = command.memberEpoch
   const owned = command.topicPartitions
   if (received === memberEpoch) return isKnown(state) || owned?.length === 0 ? undefined : unknownState()
-  // The answer that told of the newer epoch may have been lost.
+  // The response with the newer epoch may have been lost.
   if (received < memberEpoch && received === previousMemberEpoch && owned !== null && isSubset(owned, assigned)) {
     return undefined
   }

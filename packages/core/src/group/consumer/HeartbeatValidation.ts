@@ -1,7 +1,8 @@
 /**
- * What of a ConsumerGroupHeartbeat can be refused without looking at the group.
+ * Validation of a ConsumerGroupHeartbeat that does not depend on the group's state.
  *
- * Sentences and their order are Kafka's, since clients show them to people; the bounds at the end are ours.
+ * The messages and the order of the checks match Kafka's, because clients show the messages to users. The size limits
+ * at the end are specific to chronik-effect.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
@@ -15,7 +16,7 @@ import {
 
 export const JOIN_EPOCH = 0
 export const LEAVE_EPOCH = -1
-/** A static member leaves for a while. */
+/** The epoch with which a static member leaves temporarily. */
 export const STATIC_LEAVE_EPOCH = -2
 
 export const validateHeartbeat = (
@@ -70,15 +71,18 @@ const excessOf = (command: ConsumerHeartbeatCommand): string | undefined => {
     return `SubscribedTopicNames can have up to ${SUBSCRIBED_TOPICS_MAX} names; a regular expression has no such limit.`
   }
   if (names.reduce((sum, name) => sum + name.length, 0) > SUBSCRIBED_CHARACTERS_MAX) {
-    return `SubscribedTopicNames can have up to ${SUBSCRIBED_CHARACTERS_MAX} characters together; a regular expression needs fewer.`
+    return `SubscribedTopicNames can have up to ${SUBSCRIBED_CHARACTERS_MAX} characters in total; use a regular ` + "expression instead."
   }
   if (names.some((name) => name.length > TOPIC_NAME_LENGTH_MAX)) {
-    return `SubscribedTopicNames holds a name of more than ${TOPIC_NAME_LENGTH_MAX} characters, which no topic can have.`
+    return `SubscribedTopicNames contains a name longer than ${TOPIC_NAME_LENGTH_MAX} characters, the maximum for a topic.`
   }
   return undefined
 }
 
-/** Asked last, when the member is known: compiling is the one check that costs anything. */
+/**
+ * Validates the regular expression. It is checked last, after the member, because compiling is the only expensive
+ * check.
+ */
 export const refuseRegex = (
   environment: ConsumerEnvironment,
   regex: string | null

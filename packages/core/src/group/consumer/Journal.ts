@@ -1,19 +1,19 @@
 /**
- * Records that were decided and are not yet known to be in the log.
+ * The journal of records that have been decided but are not yet committed.
  *
- * Decisions of one group follow each other faster than the log commits, and each builds on the one before: a member that is
- * given what another one has just released. So a decided record takes effect at once, for the decisions that come after it
- * in the log, and is *confirmed* by its replay or taken back when its write failed. Answers are sent after the commit and
- * reads run when nothing is in flight, so nobody outside sees what is not durable.
+ * A group's decisions can come faster than the log commits, and each builds on the previous one. For example, a member
+ * gets a partition that another member has just released. So a decided record takes effect immediately for later
+ * decisions. It is *confirmed* when it is replayed, or rolled back if its write fails. Responses are sent only after
+ * the commit, and reads run only when nothing is in flight, so clients never see state that is not durable.
  *
- * With a record everything of its group is taken back that was decided after it, since it was built on it. The shell asks
- * (`holds`) before it writes a decision, and rejects what does not hold any more.
+ * Rolling back a record also rolls back all later records of its group, because they depend on it. The runtime calls
+ * `holds` before it writes a decision, and rejects a decision that was rolled back.
  */
 import { assert } from "../../base/Assert.ts"
 import type { GroupRecord } from "../GroupRecord.ts"
 
 export class Journal {
-  /** groupId → its records in flight, in order. */
+  /** groupId → its in-flight records in order, each with its undo function. */
   readonly #inFlight = new Map<string, Map<GroupRecord, () => void>>()
 
   isInFlight(groupId: string): boolean {
@@ -24,24 +24,24 @@ export class Journal {
     return this.#inFlight.get(record.groupId)?.has(record) === true
   }
 
-  /** `undo` takes back what the record has effected just now. */
+  /** Stages a record that has just been applied. `undo` reverts its effect. */
   stage(record: GroupRecord, undo: () => void): void {
     const records = this.#inFlight.get(record.groupId)
     if (records === undefined) this.#inFlight.set(record.groupId, new Map([[record, undo]]))
     else records.set(record, undo)
   }
 
-  /** What was done together with the group's last record is taken back with it. */
+  /** Attaches `undo` to the group's last staged record, so that both are rolled back together. */
   stageWithLast(groupId: string, undo: () => void): void {
     const [record, undoRecord] = [...(this.#inFlight.get(groupId) ?? [])].at(-1) ?? []
-    assert(record !== undefined && undoRecord !== undefined, `something of ${groupId} is in flight`)
+    assert(record !== undefined && undoRecord !== undefined, `${groupId} must have a record in flight`)
     this.stage(record, () => {
       undo()
       undoRecord()
     })
   }
 
-  /** The record is committed. False: it was not staged, and has had no effect yet. */
+  /** Confirms a committed record. Returns false if it was not staged, which means that it has not taken effect yet. */
   confirm(record: GroupRecord): boolean {
     const records = this.#inFlight.get(record.groupId)
     if (records === undefined || !records.delete(record)) return false
@@ -49,7 +49,7 @@ export class Journal {
     return true
   }
 
-  /** The records were not committed. The groups that are not as they were. */
+  /** Rolls back records that were not committed. Returns the ids of the affected groups. */
   takeBack(lost: ReadonlyArray<GroupRecord>): ReadonlyArray<string> {
     const touched = new Set<string>()
     for (const { groupId } of lost) {

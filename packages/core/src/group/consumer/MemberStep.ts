@@ -1,5 +1,5 @@
 /**
- * One step of one member towards its target, written if it changes anything. `Reconcile.ts` says what the step is.
+ * Applies one reconciliation step to a member and writes the result if it changed. `Reconcile.ts` computes the step.
  */
 import { assert } from "../../base/Assert.ts"
 import type { GroupTurn } from "../classic/Rebalance.ts"
@@ -9,7 +9,7 @@ import { type CurrentAssignment, MemberState } from "./ConsumerRecord.ts"
 import { sameEpochs, type TopicPartitions } from "./PartitionSets.ts"
 import { reconcile } from "./Reconcile.ts"
 
-/** One step of the member towards its target. */
+/** Moves the member one step toward its target assignment. */
 export const step = (
   context: ConsumerContext,
   turn: GroupTurn,
@@ -37,7 +37,7 @@ export const step = (
     isSubscribed: (topicId) => subscribed.has(topicId),
     isHeldByOthers: (topicId, partition) => group.isHeldByOthers(topicId, partition, current)
   })
-  assert(next !== undefined, "a member in a state that is unknown here is refused before")
+  assert(next !== undefined, "a member in an unknown state must be rejected before reconciliation")
   if (group.currents.has(memberId) && sameCurrent(current, next)) return
   write(context, turn, { _tag: "ConsumerGroupCurrentMemberAssignment", groupId, memberId, value: next })
   if (member.classic === null && next.state === MemberState.UNREVOKED_PARTITIONS) {

@@ -1,9 +1,9 @@
 /**
- * What a member of a consumer group has to do in time, or is removed.
+ * The timers of consumer group members. A member is removed if any of its timers expires.
  *
- * - **Session** be heard of. Begins anew with each sign of life, and for everybody after a restart.
- * - **Rebalance** give up what it was asked to give up.
- * - **Join**, **Sync** members that speak the classic protocol: join again when told to, and sync after that.
+ * - **Session**: the member must send heartbeats. Each heartbeat resets the timer, as does a coordinator restart.
+ * - **Rebalance**: the member must revoke the partitions that it was asked to revoke.
+ * - **Join**, **Sync**: a classic member must rejoin when asked to, and then sync.
  */
 import type { DeadlineHandle, DeadlineHeap } from "../../base/DeadlineHeap.ts"
 
@@ -26,7 +26,7 @@ export class MemberTimers {
     this.#heap = heap
   }
 
-  /** Starts the timer, or starts it again. */
+  /** Starts or restarts a timer. */
   start(kind: TimerKind, groupId: string, memberId: string, deadline: number): void {
     const timers = this.#timersOf(groupId, memberId)
     const running = timers.get(kind)
@@ -56,7 +56,7 @@ export class MemberTimers {
     for (const memberId of [...(this.#groups.get(groupId)?.keys() ?? [])]) this.stopMember(groupId, memberId)
   }
 
-  /** The heap has handed the event out: its timer runs no longer. */
+  /** Clears a timer whose event the heap has returned as expired. */
   expired({ kind, groupId, memberId }: MemberTimerEvent): void {
     this.stop(kind, groupId, memberId)
   }

@@ -1,5 +1,5 @@
 /**
- * Who is a member of a consumer group, and how one member's place passes to another one or to nobody.
+ * Membership in a consumer group: validating, replacing, removing and comparing members.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { compare } from "../assignor/Assignor.ts"
@@ -10,7 +10,7 @@ import { type ConsumerContext, currentOf, write } from "./ConsumerContext.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import type { ClassicMemberMetadata, MemberMetadata } from "./ConsumerRecord.ts"
 
-/** Who is no member, or no longer the one that holds the instance id. */
+/** Returns an error if the sender is not a member or no longer holds its instance id. */
 export const refuseStranger = (
   group: ConsumerGroup,
   memberId: string,
@@ -34,7 +34,7 @@ export const refuseStranger = (
   )
 }
 
-/** Gives a static member's place, with what it had, to the process that comes back under its instance id. */
+/** Transfers a static member's metadata and assignment to the process that rejoins with its instance id. */
 export const takeOverInstance = (
   context: ConsumerContext,
   turn: GroupTurn,
@@ -60,7 +60,7 @@ export const takeOverInstance = (
   })
 }
 
-/** Tombstones of everything that a member is, has and shall have. */
+/** Writes tombstones for a member's current assignment, target assignment and metadata. */
 export const removeMember = (
   context: ConsumerContext,
   turn: GroupTurn,

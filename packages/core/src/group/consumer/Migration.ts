@@ -1,12 +1,14 @@
 /**
- * A group changes its protocol: an empty one silently, one with members while they go on.
+ * Migration of a group between the classic and consumer protocols. An empty group simply switches; a non-empty group
+ * migrates online.
  *
- * **Upgrade** A member of the consumer protocol joins a classic group of consumers. Its members become members of the
- * consumer group with what they have; their JoinGroup, SyncGroup and Heartbeat are answered from it (`ClassicMembers.ts`),
- * and those that wait in a rebalance are told to join again.
- * **Downgrade** The last member of the consumer protocol goes. The others are a classic group that begins a rebalance.
+ * **Upgrade** A consumer protocol member joins a classic group of consumers. The existing members join the new consumer
+ * group with their current partitions, and it serves their JoinGroup, SyncGroup and Heartbeat requests
+ * (`ClassicMembers.ts`). Members that are waiting in a rebalance are told to rejoin.
  *
- * Which of the two a group may do is `group.consumer.migration.policy`. Groups of other protocol types cannot change.
+ * **Downgrade** The last consumer protocol member leaves. The remaining members become a classic group and rebalance.
+ *
+ * `group.consumer.migration.policy` sets which directions are allowed. Groups of other protocol types cannot migrate.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { ProtocolError } from "../../protocol/ProtocolError.ts"
@@ -35,7 +37,7 @@ import { MemberState, NO_EPOCH_PARTITIONS, type Partitions } from "./ConsumerRec
 import { removeMember, sortedNames } from "./Membership.ts"
 import { givenAt } from "./PartitionSets.ts"
 
-/** Why the classic group, which has members, cannot become a consumer group; undefined: it can. */
+/** Returns why a non-empty classic group cannot be upgraded, or undefined if it can. */
 export const cannotUpgrade = (environment: ConsumerEnvironment, group: ClassicGroup): string | undefined => {
   const cannot = `Cannot upgrade classic group ${group.groupId} to consumer group because`
   if (!mayUpgrade(environment.migrationPolicy)) return `${cannot} online upgrade is disabled.`
@@ -48,7 +50,7 @@ export const cannotUpgrade = (environment: ConsumerEnvironment, group: ClassicGr
   for (const member of group.members.values()) {
     const read = readMember(group, member)
     if (read === undefined) return `${cannot} the embedded consumer protocol is malformed.`
-    // Only the leader's assignor knows what these bytes are for.
+    // Only the leader's assignor can interpret the user data.
     if (read.assignment.userData !== null && read.assignment.userData.length > 0) {
       return `${cannot} an unsupported custom assignor is in use. Switch to a default assignor before upgrading.`
     }
@@ -56,7 +58,10 @@ export const cannotUpgrade = (environment: ConsumerEnvironment, group: ClassicGr
   return undefined
 }
 
-/** Makes the group one of the consumer protocol, if it is not yet. What speaks against it was asked before. */
+/**
+ * Converts the group to the consumer protocol, or creates it, if necessary. The caller has already checked that this is
+ * allowed.
+ */
 export const becomeConsumerGroup = (context: ConsumerContext, turn: GroupTurn, groupId: string): void => {
   const entry = context.table.get(groupId)
   if (entry === undefined) {
@@ -89,7 +94,10 @@ const readMembers = (context: ConsumerContext, group: ClassicGroup): ReadonlyArr
   return upgraded
 }
 
-/** undefined: the bytes are not those of a consumer. A member that was not given anything yet has none. */
+/**
+ * Parses a member's subscription and assignment, or returns undefined if they are not in the consumer format. An
+ * unassigned member has no assignment bytes.
+ */
 const readMember = (group: ClassicGroup, member: Member) => {
   const metadata =
     group.protocolName === null ? (member.protocols[0]?.metadata ?? null) : metadataFor(member, group.protocolName)
@@ -171,7 +179,7 @@ const writeUpgraded = (
   }
 }
 
-/** Whether the group is to be a classic one when these members are gone. */
+/** Whether the group should be downgraded once these members have left. */
 export const shallDowngrade = (
   context: ConsumerContext,
   group: ConsumerGroup,
@@ -186,7 +194,7 @@ export const shallDowngrade = (
   return first!.some(({ name }) => others.every((protocols) => protocols.some((offered) => offered.name === name)))
 }
 
-/** The members that stay, all of which speak the classic protocol, are a classic group from here on. */
+/** Converts the remaining members, which all use the classic protocol, into a classic group. */
 export const downgrade = (
   context: ConsumerContext,
   turn: GroupTurn,
@@ -206,7 +214,8 @@ export const downgrade = (
   write(context, turn, { _tag: "GroupMetadata", groupId, value })
   const made = context.table.get(groupId)!.group as ClassicGroup
   for (const member of made.members.values()) {
-    // The record holds the metadata of the chosen protocol only; the next choice is among all that the member offers.
+    // The record has metadata only for the selected protocol, but the next selection must consider all of the member's
+    // protocols.
     made.setProtocols(member, classic.members.get(member.memberId)!.protocols)
     renewClassicSession(context.classic, turn, made, member.memberId, member.sessionTimeoutMs)
   }
@@ -230,7 +239,7 @@ const classicFrom = (turn: GroupTurn, group: ConsumerGroup, leaving: ReadonlySet
   return classic
 }
 
-/** The consumer group is forgotten with whoever is left in it, for a classic one to begin under its id. */
+/** Deletes the consumer group and any remaining members, and creates an empty classic group with the same id. */
 export const becomeEmptyClassicGroup = (context: ConsumerContext, turn: GroupTurn, groupId: string): ClassicGroup => {
   deleteGroupRecords(context, turn, consumerGroup(context, groupId))
   const classic = new ClassicGroup(groupId)
@@ -238,7 +247,7 @@ export const becomeEmptyClassicGroup = (context: ConsumerContext, turn: GroupTur
   return classic
 }
 
-/** Tombstones of everything that the log may hold of the group. */
+/** Writes tombstones for all records that the group may have in the log. */
 export const deleteGroupRecords = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup): void => {
   const { groupId } = group
   for (const memberId of [...group.members.keys()]) removeMember(context, turn, group, memberId)

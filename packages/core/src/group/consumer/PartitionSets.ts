@@ -1,7 +1,7 @@
-/** Sets of partitions by topic: comparing them, and going from one form to the other. Nothing here changes its arguments. */
+/** Functions that compare and convert sets of partitions grouped by topic. None of them modifies its arguments. */
 import type { EpochPartitions, Partitions } from "./ConsumerRecord.ts"
 
-/** As requests and answers list them. */
+/** A topic's partitions, in the form used by requests and responses. */
 export interface TopicPartitions {
   readonly topicId: string
   readonly partitions: ReadonlyArray<number>
@@ -17,7 +17,7 @@ export const samePartitions = (a: Partitions, b: Partitions): boolean => {
   return true
 }
 
-/** The same partitions, whenever they were given. */
+/** Whether both have the same partitions, ignoring assignment epochs. */
 export const sameOwned = (a: EpochPartitions, b: EpochPartitions): boolean => {
   if (a === b) return true
   if (a.size !== b.size) return false
@@ -29,7 +29,7 @@ export const sameOwned = (a: EpochPartitions, b: EpochPartitions): boolean => {
   return true
 }
 
-/** The same partitions, given at the same epochs. */
+/** Whether both have the same partitions with the same assignment epochs. */
 export const sameEpochs = (a: EpochPartitions, b: EpochPartitions): boolean => {
   if (a === b) return true
   if (!sameOwned(a, b)) return false
@@ -58,7 +58,7 @@ export const listOwned = (assigned: EpochPartitions): ReadonlyArray<TopicPartiti
 export const listPartitions = (partitions: Partitions): ReadonlyArray<TopicPartitions> =>
   Array.from(partitions, ([topicId, numbers]) => ({ topicId, partitions: numbers }))
 
-/** `partitions` as given at `epoch`. */
+/** Returns `partitions` with `epoch` as the assignment epoch of each. */
 export const givenAt = (partitions: Partitions, epoch: number): EpochPartitions =>
   new Map(Array.from(partitions, ([topicId, numbers]) => [topicId, new Map(numbers.map((number) => [number, epoch]))]))
 

@@ -1,17 +1,17 @@
 /**
- * One step of a member towards its target assignment: a pure function of what it has, what it shall have, and what others
- * still hold.
+ * Reconciliation: computes a member's next step toward its target. It is a pure function of the member's current
+ * assignment, its target, and the partitions that other members still hold.
  *
  * ```
- *             target has less                          given up, nothing missing
- *   STABLE ───────────────────▶ UNREVOKED_PARTITIONS ──────────────────────────▶ STABLE, in the target's epoch
- *     │  ▲                              │ given up, some held by others
+ *             target has fewer                         revoked, none missing
+ *   STABLE ───────────────────▶ UNREVOKED_PARTITIONS ──────────────────────────▶ STABLE, at the target epoch
+ *     │  ▲                              │ revoked, some held by others
  *     │  └──── all free ────────┐       ▼
- *     └─── some held by others ─┴─ UNRELEASED_PARTITIONS, in the target's epoch
+ *     └─── some held by others ─┴─ UNRELEASED_PARTITIONS, at the target epoch
  * ```
- * A member enters the target's epoch only when it no longer owns what it must give up, and is given a partition only when
- * nobody holds it: so no two members own a partition at once. Partitions of topics that it does not subscribe to any more
- * are taken from it at once, even while the target still has them.
+ * A member advances to the target epoch only after it has revoked the partitions that it must give up, and it gets a
+ * partition only if no other member holds it. So two members never own the same partition. If a member unsubscribes
+ * from a topic, its partitions are revoked immediately, even if the target still includes them.
  */
 import {
   type CurrentAssignment,
@@ -26,14 +26,17 @@ export interface ReconcileInput {
   readonly current: CurrentAssignment
   readonly targetEpoch: number
   readonly target: Partitions
-  /** What the member says that it owns; null: it does not say. */
+  /** The partitions that the member reports as owned, or null if it did not report them. */
   readonly owned: ReadonlyArray<TopicPartitions> | null
   readonly subscriptionChanged: boolean
   readonly isSubscribed: (topicId: string) => boolean
   readonly isHeldByOthers: (topicId: string, partition: number) => boolean
 }
 
-/** undefined: the member's state is unknown to this version and it must join again. `current` itself: nothing to do. */
+/**
+ * Returns the member's next assignment, which is `current` itself if nothing changes. Returns undefined if the member's
+ * state is unknown to this version, so it must rejoin.
+ */
 export const reconcile = (input: ReconcileInput): CurrentAssignment | undefined => {
   const { current } = input
   switch (current.state) {
@@ -50,7 +53,7 @@ export const reconcile = (input: ReconcileInput): CurrentAssignment | undefined 
   }
 }
 
-/** A member that does not say what it owns may own anything. */
+/** Whether the member may still own any of these partitions. Without a report, it is assumed to own them. */
 const ownsAny = (input: ReconcileInput, partitions: EpochPartitions): boolean =>
   partitions.size > 0 && (input.owned === null || overlaps(input.owned, partitions))
 
@@ -91,7 +94,7 @@ const next = (input: ReconcileInput): CurrentAssignment => {
   }
 }
 
-/** The target is not of the new subscription yet: the member keeps what it still subscribes to. */
+/** Revokes the partitions of unsubscribed topics while the target does not yet reflect the new subscription. */
 const takeUnsubscribed = (input: ReconcileInput): CurrentAssignment => {
   const { current } = input
   if ([...current.assigned.keys()].every(input.isSubscribed)) return current

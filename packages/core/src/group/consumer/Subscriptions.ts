@@ -1,13 +1,14 @@
 /**
- * What a group's subscriptions mean in the topics that there are: regular expressions are resolved, the group's epoch rises
- * when the members' subscriptions or the subscribed topics changed.
+ * Resolves a group's subscriptions against the existing topics. It evaluates regular expressions, and bumps the group
+ * epoch if subscriptions or subscribed topics have changed.
  *
- * Topics are looked at when a member is heard of, not when they change: a change costs a counter, however many groups there
- * are, and members learn of anything by their heartbeats only. What the group last saw is in its record as a hash, so that
- * nothing is missed over a restart.
+ * Topics are checked when a member sends a heartbeat, not when they change. So a topic change only increments a
+ * counter, however many groups there are, and members would not learn of it before their next heartbeat anyway. The
+ * group's record stores a hash of the topics at the last check, so no change is missed across a restart.
  *
- * A regular expression finds the topics that the member may describe whose heartbeat made the group look. As in Kafka the
- * finding is the group's: another member with the same expression shares it, whatever its own rights are.
+ * A regular expression is evaluated with the permissions of the member whose heartbeat triggered the check, and matches
+ * only topics that this member can describe. As in Kafka, the result belongs to the group: other members with the same
+ * expression share it, regardless of their own permissions.
  */
 import type { Asker } from "../../security/Authorizer.ts"
 import { compare } from "../assignor/Assignor.ts"
@@ -16,12 +17,13 @@ import { type ConsumerContext, write } from "./ConsumerContext.ts"
 import { REGEX_REFRESH_INTERVAL_MS, REGEX_RIGHTS_INTERVAL_MS, type TopicsView } from "./ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 
-/** A group begins here, so that no member's epoch is the one that means joining. */
+/** The first group epoch. It is not 0, because member epoch 0 means "join". */
 const FIRST_EPOCH = 1
 
 /**
- * Writes what follows from a change of subscriptions (`changed`), or of topics since the group last looked. Members of the classic
- * protocol have no regular expressions, and are no `asker`: they leave these to the next member that has one.
+ * Writes the records for a subscription change (`changed`) or for topic changes since the last check. Classic members
+ * pass no `asker` and have no regular expressions, so expressions are resolved at the next heartbeat that has an
+ * `asker`.
  */
 export const refreshSubscriptions = (
   context: ConsumerContext,
@@ -38,7 +40,8 @@ export const refreshSubscriptions = (
   forgetRegexes(context, turn, group)
   const found = asker !== undefined && resolveRegexes(context, turn, group, topics, asker, isDue)
   const metadataHash = hashOf(group, topics)
-  // A decision that spans several batches can be committed in part: a change of members, without the epoch bump that follows it.
+  // A decision that spans several batches can be partially committed, leaving a membership change without its epoch
+  // bump.
   const isTorn =
     group.topicsSeen < 0 && group.epoch > 0 && group.epoch === group.targetEpoch && !targetFits(group, topics)
   if (changed || found || isTorn || metadataHash !== group.metadataHash) bumpEpoch(context, turn, group, metadataHash)
@@ -60,7 +63,7 @@ const targetFits = (group: ConsumerGroup, topics: TopicsView): boolean => {
   return unassigned === 0
 }
 
-/** Members left: the epoch rises whatever they were subscribed to. */
+/** Bumps the group epoch after members have left, regardless of their subscriptions. */
 export const bumpForDeparture = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup): void => {
   forgetRegexes(context, turn, group)
   bumpEpoch(context, turn, group, hashOf(group, context.environment.topics()))
@@ -92,8 +95,8 @@ const forgetRegexes = (context: ConsumerContext, turn: GroupTurn, group: Consume
 }
 
 /**
- * Resolves what was never resolved, and when it is due everything else: not more often than each so many seconds, since it
- * costs a look at every topic. True: one of them finds other topics than before.
+ * Resolves new regular expressions, and existing ones if a refresh is due. Refreshes are rate-limited because they scan
+ * every topic. Returns true if any expression matches different topics than before.
  */
 const resolveRegexes = (
   context: ConsumerContext,
@@ -131,7 +134,7 @@ const resolveRegexes = (
   return found
 }
 
-/** Internal topics take part, as in Kafka: who asks for all topics gets all that he may know of. */
+/** Returns the matching topics that the client can describe. As in Kafka, this includes internal topics. */
 const matchingTopics = (
   { environment }: ConsumerContext,
   topics: TopicsView,
@@ -139,7 +142,8 @@ const matchingTopics = (
   asker: Asker
 ): ReadonlyArray<string> => {
   const compiled = environment.compileRegex(regex)
-  // It was valid when it came; a log of another broker may hold what this one does not understand.
+  // The expression was valid when it was accepted, but a log from another broker may contain syntax that this one does
+  // not support.
   if ("reason" in compiled) return []
   const matching: Array<string> = []
   for (const name of topics.names()) {
@@ -151,7 +155,10 @@ const matchingTopics = (
 const sameNames = (a: ReadonlyArray<string>, b: ReadonlyArray<string>): boolean =>
   a.length === b.length && a.every((name, i) => name === b[i])
 
-/** A sum, so that the order of the topics does not matter; 0 when none of them exists. 52 bits: a safe integer. */
+/**
+ * Hashes the subscribed topics to 52 bits (a safe integer). It is a sum, so topic order does not matter, and it is 0 if
+ * none of the topics exists.
+ */
 const hashOf = (group: ConsumerGroup, topics: TopicsView): number => {
   let high = 0
   let low = 0
@@ -165,7 +172,7 @@ const hashOf = (group: ConsumerGroup, topics: TopicsView): number => {
   return (high & 0xf_ffff) * 0x1_0000_0000 + low
 }
 
-/** FNV-1a over UTF-16 units, finished so that every bit of the text reaches every bit of the sum. */
+/** FNV-1a over UTF-16 code units, with a finalizer so that every input bit affects every output bit. */
 const hash32 = (text: string, seed: number): number => {
   let hash = seed
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x0100_0193)

@@ -1,6 +1,6 @@
 /**
- * The target of a group: computed by the assignor that most members prefer, at most once an interval, and written as the
- * difference from the last one.
+ * The target assignment of a consumer group. It is computed by the assignor that most members prefer, at most once per
+ * interval, and only the differences from the previous target are written.
  */
 import type { AssignorMember, AssignorTopic } from "../assignor/Assignor.ts"
 import type { GroupTurn } from "../classic/Rebalance.ts"
@@ -9,7 +9,7 @@ import { ASSIGNORS, type AssignorName, type ConsumerEnvironment, type TopicsView
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { samePartitions } from "./PartitionSets.ts"
 
-/** Brings the target to the group's epoch, if it is behind and the last computation was long enough ago. */
+/** Recomputes the target if it is older than the group epoch and the assignment interval has passed. */
 export const refreshTarget = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup): void => {
   if (group.epoch <= group.targetEpoch || !isDue(context, turn, group)) return
   const { groupId } = group
@@ -26,7 +26,10 @@ export const refreshTarget = (context: ConsumerContext, turn: GroupTurn, group: 
   })
 }
 
-/** A clock that went back must not keep a group without an assignment. */
+/**
+ * Whether the assignment interval has passed. Also true if the clock went backward, so that the group is not left
+ * without an assignment.
+ */
 const isDue = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup): boolean => {
   const age = turn.now - group.targetTimestamp
   return (
@@ -40,7 +43,7 @@ const computeTarget = (context: ConsumerContext, group: ConsumerGroup) => {
   const resolved = new Map<string, ReadonlySet<string>>()
   const members: Array<AssignorMember> = []
   for (const [memberId, member] of group.members) {
-    // Members mostly subscribe to the same, and a set is as large as their subscription.
+    // Most members have the same subscription, and each set is as large as the subscription, so share the sets.
     const key = JSON.stringify([member.subscribedTopicRegex ?? "", member.subscribedTopicNames])
     let topicIds = resolved.get(key)
     if (topicIds === undefined) {
@@ -67,7 +70,7 @@ const existing = (
   return topicIds
 }
 
-/** The one that most members ask for, of those that ask; among equals the broker's order decides. */
+/** Returns the assignor that most members request. Ties are broken by the broker's configured order. */
 export const preferredAssignor = ({ assignors }: ConsumerEnvironment, group: ConsumerGroup): AssignorName => {
   const votes = new Map<string, number>()
   for (const { serverAssignor } of group.members.values()) {

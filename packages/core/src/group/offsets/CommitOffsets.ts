@@ -1,12 +1,12 @@
 /**
- * OffsetCommit: who may commit for a group, and the records of what is committed.
+ * OffsetCommit: validates a commit and builds its records.
  *
- * A group without members takes commits from anybody who claims no generation ("simple" groups: tools, and consumers that
- * assign partitions by themselves). A group with members takes them from members of the current generation only, also
- * while they are called to rebalance, but not between joining and syncing, when nobody owns anything.
+ * An empty group accepts commits without a generation from any client ("simple" groups: admin tools, and consumers that
+ * assign partitions manually). A non-empty group accepts commits only from members of the current generation. It
+ * accepts them while a rebalance is being prepared, but not between join and sync, when no member owns any partition.
  *
- * Within a transaction (TxnOffsetCommit) whoever names no member is taken at his word, as producers of long ago do, and the group may
- * be between joining and syncing: what counts then is whether the transaction gets through.
+ * A transactional commit (TxnOffsetCommit) is also accepted without a member id, because older producers do not send
+ * one, and between join and sync. In these cases, only the outcome of the transaction matters.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { CommitCommand, OffsetToCommit } from "../Commands.ts"
@@ -32,7 +32,10 @@ export const validateCommit = (group: ClassicGroup | undefined, command: CommitC
   return group.state === "CompletingRebalance" && !inTransaction ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
 }
 
-/** The records of a valid commit, and the answer for each offset: one that is refused does not stop the others. */
+/**
+ * Returns the records for a valid commit and an error code for each offset. A rejected offset does not affect the
+ * others.
+ */
 export const planCommit = (
   config: GroupConfig,
   command: CommitCommand,
@@ -54,5 +57,8 @@ export const planCommit = (
   return { records, errorCodes }
 }
 
-/** Kafka counts characters of Java strings, which are UTF-16 code units like ours; the option's name says bytes. */
+/**
+ * Although the config name says bytes, Kafka counts the characters of a Java string. These are UTF-16 code units, as in
+ * JavaScript.
+ */
 const isLongerThan = (metadata: string, max: number): boolean => metadata.length > max

@@ -1,10 +1,10 @@
 /**
- * DeleteGroups and OffsetDelete: what may be forgotten at an operator's wish, and the tombstones that forget it.
+ * DeleteGroups and OffsetDelete: validates a deletion and builds its tombstones.
  *
- * A group is deleted only while it has no members; ids that were given out and not used yet are no members. Single offsets
- * of a group that consumes are deleted only of topics that no member is subscribed to: the members would commit them again,
- * and until then a rebalance would begin at the reset policy. What members of another protocol type need is unknown, so
- * that their groups must be empty. An offset that was never committed is deleted without an error.
+ * A group can be deleted only if it has no members; pending member ids do not count. In an active group of consumers,
+ * offsets can be deleted only for topics that no member subscribes to. Otherwise the members would commit them again,
+ * and a rebalance before that would fall back to the offset reset policy. The subscriptions of other protocol types are
+ * unknown, so such groups must be empty. Deleting an offset that was never committed is not an error.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { DeleteOffsetsCommand, DeleteOffsetsResult } from "../Commands.ts"
@@ -13,7 +13,10 @@ import type { GroupRecord } from "../GroupRecord.ts"
 import type { Group } from "../GroupTable.ts"
 import type { OffsetTable } from "./OffsetTable.ts"
 
-/** Tombstones of everything that the group committed, then of a classic group itself; a consumer group adds its own. */
+/**
+ * Returns tombstones for all of the group's offsets, followed by the group's own tombstone if it is classic. A consumer
+ * group writes its own.
+ */
 export const planGroupDeletion = (
   groupId: string,
   group: Group | undefined,
@@ -41,7 +44,7 @@ export const planOffsetDeletion = (
   const empty = group.state === "Empty"
   if (!empty && group.type === "classic" && group.protocolType !== CONSUMER_PROTOCOL_TYPE)
     return refused(ErrorCode.NON_EMPTY_GROUP)
-  // Members whose subscription cannot be read may be subscribed to anything.
+  // If a subscription cannot be parsed, the member may be subscribed to any topic.
   const subscribed = empty ? new Set<string>() : subscribedTo(group)
   const records: Array<GroupRecord> = []
   const results = topics.map(({ topic, partitions }) => {

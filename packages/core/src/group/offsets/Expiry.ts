@@ -1,16 +1,16 @@
 /**
- * Which committed offsets of a group have outlived their retention: a pure function of group, offsets and time.
+ * Offset expiration for classic groups, as a pure function of the group, its offsets and the time.
  *
- * A group with members keeps the offsets of the topics that it is subscribed to. An empty group's offsets age from the
- * moment when it became empty, those of a simple group (no protocol type) each from its commit. An offset of an open
- * transaction never expires. A group which is empty and holds nothing any more can be forgotten itself.
+ * A non-empty group keeps the offsets of the topics that it subscribes to. For an empty group, retention starts when
+ * the group became empty. For a simple group (no protocol type), it starts at each offset's commit. An offset in an
+ * open transaction never expires. An empty group without offsets is deleted too.
  */
 import type { ClassicGroup } from "../classic/ClassicGroup.ts"
 import type { CommittedOffset, GroupRecord } from "../GroupRecord.ts"
 import type { OffsetTable } from "./OffsetTable.ts"
 
 export interface ExpiryPlan {
-  /** Tombstones of expired offsets, then of the group if nothing is left of it. */
+  /** Tombstones for the expired offsets, followed by one for the group if nothing remains. */
   readonly records: ReadonlyArray<GroupRecord>
 }
 
@@ -35,7 +35,9 @@ export const planExpiry = (
   return { records }
 }
 
-/** Says from when an offset ages; undefined: it does not. */
+/**
+ * Returns a function that gives the start time of an offset's retention, or undefined if the offset does not expire.
+ */
 const ageRule = (
   group: ClassicGroup,
   subscribed: ReadonlySet<string> | undefined

@@ -1,12 +1,12 @@
 /**
- * The committed offsets of one group: topic → partition → what was committed last.
+ * The committed offsets of one group: topic → partition → latest commit.
  *
- * Moves only by replayed records. Offsets that a producer's transaction wrote are kept aside until the transaction ends;
- * meanwhile their partitions are *unstable*, which readers that ask for stable offsets are told.
+ * The table changes only when records are replayed. Offsets written in a transaction stay pending until it ends.
+ * Meanwhile their partitions are *unstable*, and clients that require stable offsets get an error.
  *
- * What counts is what was written last, not what was settled last: a plain commit behind a transaction's offset stays when the transaction is
- * committed later, and whoever deletes an offset deletes those under way with it. Compaction keeps the newest record of a partition, so a
- * coordinator that loads the log later would see it the same way.
+ * The last record written wins, not the last transaction to complete. A plain commit that follows a transactional
+ * offset still wins if the transaction commits later, and deleting an offset also deletes the pending ones. Compaction
+ * keeps the newest record for each partition, so a coordinator that loads the log later reaches the same state.
  */
 import type { CommittedOffset } from "../GroupRecord.ts"
 
@@ -14,22 +14,22 @@ const key = (topic: string, partition: number): string => `${partition}/${topic}
 
 interface PendingOffset {
   readonly value: CommittedOffset
-  /** Of its record among all that were replayed. */
+  /** The position of its record in replay order. */
   readonly order: number
 }
 
 interface Unstable {
   readonly topic: string
   readonly partition: number
-  /** Open transactions that wrote it. */
+  /** The number of open transactions that wrote an offset for this partition. */
   writers: number
-  /** Order of the record whose offset counts, if that came while the partition was unstable. */
+  /** The replay position of the current offset, if it was written while the partition was unstable. */
   countsFrom: number
 }
 
 export class OffsetTable {
   readonly #topics = new Map<string, Map<number, CommittedOffset>>()
-  /** producerId → what its open transaction wrote, by key. */
+  /** producerId → the pending offsets of its open transaction, by key. */
   readonly #open = new Map<number, Map<string, PendingOffset>>()
   readonly #unstable = new Map<string, Unstable>()
   #replayed = 0
@@ -98,7 +98,7 @@ export class OffsetTable {
     pending.set(at, { value, order: ++this.#replayed })
   }
 
-  /** The transaction's marker was replayed: its offsets count now, or never. */
+  /** Applies or discards a transaction's pending offsets when its marker is replayed. */
   endTransaction(producerId: number, committed: boolean): void {
     const pending = this.#open.get(producerId)
     if (pending === undefined) return
@@ -126,7 +126,7 @@ export class OffsetTable {
     return [...(this.#topics.get(topic)?.keys() ?? [])]
   }
 
-  /** Partitions with an offset that counts, or that may once its transaction is committed: what is to be deleted. */
+  /** Yields the partitions that have a committed or pending offset. A deletion must cover all of them. */
   *held(): IterableIterator<readonly [topic: string, partition: number]> {
     for (const [topic, partition] of this.entries()) yield [topic, partition]
     for (const { topic, partition } of this.#unstable.values()) {
@@ -134,7 +134,7 @@ export class OffsetTable {
     }
   }
 
-  /** The same of one topic. */
+  /** Returns the partitions of one topic that have a committed or pending offset. */
   heldOf(topic: string): ReadonlyArray<number> {
     const partitions = new Set(this.partitionsOf(topic))
     for (const one of this.#unstable.values()) if (one.topic === topic) partitions.add(one.partition)

@@ -1,5 +1,6 @@
 /**
- * Which groups have offsets in a producer's open transaction, so that its end finds them among very many.
+ * An index of the groups that have offsets in each open transaction, so that ending a transaction does not scan all
+ * groups.
  */
 import type { GroupEntry } from "../GroupTable.ts"
 
@@ -12,7 +13,7 @@ export class OffsetTransactions {
     else groups.add(groupId)
   }
 
-  /** The offsets count from now on, or never. Answers the groups that had some. */
+  /** Applies or discards the transaction's offsets. Returns the groups that had any. */
   ended(producerId: number, committed: boolean, entries: ReadonlyMap<string, GroupEntry>): ReadonlySet<string> {
     const groups = this.#groups.get(producerId)
     if (groups === undefined) return NO_GROUPS

@@ -1,17 +1,17 @@
 /**
- * Produce: a producer appends record batches, one batch per partition.
+ * Produce: appends record batches, one batch per partition.
  *
- * - 3 transactional id; record format 2 only (KIP-98). Older versions carry older record formats and are not decoded.
- * - 5 the answer tells the log start offset (KIP-107).
- * - 7 zstd may be used (KIP-110).
- * - 8 the answer names single bad records and a message (KIP-467).
- * - 9 flexible.
- * - 10 the answer names the new leader in tagged fields (KIP-951).
- * - 11 TRANSACTION_ABORTABLE may be answered (KIP-890).
- * - 12 a transactional produce enrols its partition by itself (KIP-890, transactions of version 2).
- * - 13 topics by id instead of name (KIP-516): exactly one of `name` and `topicId` is on the wire.
+ * - v3: transactional id; record format 2 only (KIP-98). Older versions use older formats and are not decoded.
+ * - v5: log start offset in the response (KIP-107).
+ * - v7: zstd compression (KIP-110).
+ * - v8: per-record errors and an error message in the response (KIP-467).
+ * - v9: flexible.
+ * - v10: the new leader in tagged fields of the response (KIP-951).
+ * - v11: TRANSACTION_ABORTABLE (KIP-890).
+ * - v12: a transactional produce implicitly adds its partition to the transaction (transactions v2, KIP-890).
+ * - v13: topic ids instead of names (KIP-516). Exactly one of `name` and `topicId` is on the wire.
  *
- * `records` may be null on the wire; the handler refuses that with INVALID_RECORD. With acks 0 there is no answer.
+ * `records` can be null on the wire; the handler rejects that with INVALID_RECORD. With acks=0 there is no response.
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, int64, message, records, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
@@ -82,6 +82,6 @@ export const ProduceResponse = message(
 )
 export type ProduceResponse = TypeOf<typeof ProduceResponse>
 
-// librdkafka before 2.11.1 silently stops compressing when the minimum is above 0 (KAFKA-18659), so versions 0-2 are
-// advertised although nothing below 3 is decoded: they need the older record formats.
+// Versions 0-2 are advertised because librdkafka before 2.11.1 silently stops compressing if the minimum is above 0
+// (KAFKA-18659). They are not decoded, because they use the older record formats.
 export const ProduceApi = makeApi(0, "Produce", ProduceRequest, ProduceResponse, { minVersion: 0 })

@@ -1,16 +1,17 @@
 /**
- * Fetch: consumers and followers read record batches.
+ * Fetch: reads record batches, for consumers and followers.
  *
- * - 4 isolation level and aborted transactions (KIP-98); 5 log start offset (KIP-107).
- * - 7 fetch sessions (KIP-227); session id 0 in the answer means that there is none.
- * - 9 the leader epoch that the client believes in (KIP-320); 10 zstd (KIP-110).
- * - 11 rack of the client and a preferred replica to read from (KIP-392).
- * - 12 flexible; epoch of the last fetched record, diverging epoch and current leader as tagged fields (KIP-595).
- * - 13 topics by id instead of name (KIP-516); 14 tiered storage has an error code of its own (KIP-405).
- * - 15 `replicaState` replaces `replicaId` (KIP-903); 16 `nodeEndpoints` (KIP-951).
- * - 17 directory id of the follower (KIP-853); 18 high watermark of the follower (KIP-1166), int64 max when unknown.
+ * - v4: isolation level and aborted transactions (KIP-98). v5: log start offset (KIP-107).
+ * - v7: fetch sessions (KIP-227). Session id 0 in the response means no session.
+ * - v9: the client's current leader epoch (KIP-320). v10: zstd (KIP-110).
+ * - v11: the client's rack and a preferred read replica (KIP-392).
+ * - v12: flexible; last fetched epoch; diverging epoch and current leader as tagged fields (KIP-595).
+ * - v13: topic ids instead of names (KIP-516). v14: an error code for tiered storage (KIP-405).
+ * - v15: `replicaState` replaces `replicaId` (KIP-903). v16: `nodeEndpoints` (KIP-951).
+ * - v17: the follower's directory id (KIP-853).
+ * - v18: the follower's high watermark (KIP-1166), or the maximum int64 if unknown.
  *
- * Without data `records` is empty in Kafka's answers, not null. `abortedTransactions` is null for read_uncommitted.
+ * If there is no data, Kafka returns empty `records`, not null. `abortedTransactions` is null for read_uncommitted.
  */
 import { makeApi } from "../Api.ts"
 import {

@@ -1,11 +1,12 @@
 /**
- * ListOffsets: the offset at a timestamp, or at one of the special timestamps.
+ * ListOffsets: looks up the offset for a timestamp or a special timestamp value (-1 for latest, -2 for earliest).
  *
- * - -1 latest, -2 earliest; 7 adds -3, the record with the largest timestamp (KIP-734); 8 adds -4, the earliest local
- *   one (KIP-405); 9 adds -5, the last tiered one (KIP-1005); 11 adds -6, the earliest that waits for upload
- *   (KIP-1023).
- * - 2 isolation level; 4 leader epochs (KIP-320); 5 may answer OFFSET_NOT_AVAILABLE; 6 flexible.
- * - 10 a timeout for look-ups in remote storage (KIP-1075).
+ * - v2: isolation level. v4: leader epochs (KIP-320). v5: OFFSET_NOT_AVAILABLE. v6: flexible.
+ * - v7: -3 for the record with the largest timestamp (KIP-734).
+ * - v8: -4 for the earliest local offset (KIP-405).
+ * - v9: -5 for the last tiered offset (KIP-1005).
+ * - v10: a timeout for remote storage lookups (KIP-1075).
+ * - v11: -6 for the earliest offset that is pending upload (KIP-1023).
  */
 import { makeApi } from "../Api.ts"
 import { array, int8, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,13 +1,13 @@
 /**
- * Metadata: brokers, topics, partitions and their leaders.
+ * Metadata: returns brokers, topics, partitions and their leaders.
  *
- * - An empty list of topics means all of them in version 0; from 1 on null means all and an empty list means none.
- * - 1 racks, controller, internal topics; 2 cluster id; 5 offline replicas; 7 leader epochs (KIP-320).
- * - 4 the client says whether a missing topic may be created.
- * - 8 authorized operations (KIP-430); those of the cluster left again with 11, because DescribeCluster has them
- *   (KIP-700).
- * - 9 flexible; 10 topic ids in the answer and 12 in the request (KIP-516).
- * - 13 an error code for the whole answer, to send clients back to their bootstrap servers (KIP-1102).
+ * - In v0, an empty topic list means all topics. From v1, null means all and an empty list means none.
+ * - v1: racks, controller and internal topics. v2: cluster id.
+ * - v4: the client says whether missing topics may be created.
+ * - v5: offline replicas. v7: leader epochs (KIP-320).
+ * - v8: authorized operations (KIP-430). v11 drops the cluster's, which DescribeCluster provides (KIP-700).
+ * - v9: flexible. v10: topic ids in the response, and from v12 in the request (KIP-516).
+ * - v13: a top-level error code that sends clients back to their bootstrap servers (KIP-1102).
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf, uuid } from "../Descriptor.ts"

@@ -1,13 +1,12 @@
 /**
- * OffsetCommit: a group stores how far it has read.
+ * OffsetCommit: stores a group's offsets.
  *
- * - 2-4 carry a retention time, -1 = the broker's; 5 removed it (KIP-211).
- * - 6 leader epoch of the committed record (KIP-320); 7 static membership (KIP-345); 8 flexible.
- * - 9 groups of the new protocol (KIP-848): `generationIdOrMemberEpoch` is the member epoch, STALE_MEMBER_EPOCH may be
- *   answered.
- * - 10 topics by id instead of name (KIP-848).
+ * - v2-4: a retention time, with -1 for the broker's default. Removed in v5 (KIP-211).
+ * - v6: leader epoch of the committed record (KIP-320). v7: static membership (KIP-345). v8: flexible.
+ * - v9: consumer groups (KIP-848), with the member epoch in `generationIdOrMemberEpoch`, and STALE_MEMBER_EPOCH.
+ * - v10: topic ids instead of names (KIP-848).
  *
- * Generation -1 with an empty member id is a commit without membership: allowed while the group is empty.
+ * Generation -1 with an empty member id is a commit from a non-member, which is allowed if the group is empty.
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"

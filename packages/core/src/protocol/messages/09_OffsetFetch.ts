@@ -1,12 +1,12 @@
 /**
- * OffsetFetch: the committed offsets of one group (until 7) or several (from 8).
+ * OffsetFetch: returns the committed offsets of one group (up to v7) or several groups (from v8).
  *
- * - 2 null topics = all of the group, and an error code for the whole group; 5 leader epochs (KIP-320); 6 flexible.
- * - 7 `requireStable`: offsets in an open transaction are answered by UNSTABLE_OFFSET_COMMIT (KIP-447).
- * - 8 `groups` in place of `groupId` and `topics` (KIP-709).
- * - 9 member id and epoch, checked for groups of the new protocol (KIP-848); 10 topics by id instead of name.
+ * - v2: null topics means all topics; a group-level error code. v5: leader epochs (KIP-320). v6: flexible.
+ * - v7: `requireStable`, with UNSTABLE_OFFSET_COMMIT for offsets in an open transaction (KIP-447).
+ * - v8: `groups` replaces `groupId` and `topics` (KIP-709).
+ * - v9: member id and epoch, validated for consumer groups (KIP-848). v10: topic ids instead of names.
  *
- * Offset -1 with no error is the answer for a partition without a commit.
+ * A partition without a commit has offset -1 and no error.
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"

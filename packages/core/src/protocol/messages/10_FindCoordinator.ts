@@ -1,9 +1,8 @@
 /**
- * FindCoordinator: which broker coordinates a group (key type 0), a transaction (1) or a share group (2).
+ * FindCoordinator: finds the coordinator for a group (key type 0), a transaction (1) or a share group (2).
  *
- * - 1 key type; 3 flexible; 4 several keys at once, each with its own error (KIP-699).
- * - 5 TRANSACTION_ABORTABLE may be answered (KIP-890); 6 share groups, whose key is "group:topicId:partition"
- *   (KIP-932).
+ * - v1: key type. v3: flexible. v4: multiple keys, each with its own error (KIP-699).
+ * - v5: TRANSACTION_ABORTABLE (KIP-890). v6: share groups, with the key "group:topicId:partition" (KIP-932).
  */
 import { makeApi } from "../Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,12 +1,13 @@
 /**
- * JoinGroup: a member enters the next generation of a classic group.
+ * JoinGroup: joins the next generation of a classic group.
  *
- * - 1 a rebalance timeout of its own; until then the session timeout stands for it (KIP-62).
- * - 4 the first join gets MEMBER_ID_REQUIRED and an id to come back with (KIP-394); 5 static membership (KIP-345).
- * - 6 flexible; 7 the answer repeats the protocol type (KIP-559); `protocolName` may be null from then on.
- * - 8 a reason for the join (KIP-800); 9 the leader may be told to leave the assignment as it is (KIP-814).
+ * - v1: a separate rebalance timeout; v0 uses the session timeout (KIP-62).
+ * - v4: the first join returns MEMBER_ID_REQUIRED and an id to rejoin with (KIP-394).
+ * - v5: static membership (KIP-345). v6: flexible.
+ * - v7: the response includes the protocol type (KIP-559), and `protocolName` is nullable.
+ * - v8: a reason for the join (KIP-800). v9: the leader can be told to skip the assignment (KIP-814).
  *
- * Only the leader's answer lists the members.
+ * Only the response to the leader lists the members.
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, bytes, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * Heartbeat: a member of a classic group is alive.
+ * Heartbeat: keeps a member of a classic group alive. REBALANCE_IN_PROGRESS tells the member to rejoin.
  *
- * - 3 static membership (KIP-345); 4 flexible. REBALANCE_IN_PROGRESS tells the member to join again.
+ * - v3: static membership (KIP-345). v4: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

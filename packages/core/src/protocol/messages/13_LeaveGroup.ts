@@ -1,8 +1,8 @@
 /**
- * LeaveGroup: members leave a classic group.
+ * LeaveGroup: removes members from a classic group.
  *
- * - 0-2 one member; 3 several, by member id or instance id, each with its own error (KIP-345); 4 flexible; 5 a reason
- *   (KIP-800).
+ * - v0-2: one member. v3: multiple members, by member id or instance id, each with its own error (KIP-345).
+ * - v4: flexible. v5: a reason for leaving (KIP-800).
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,8 @@
 /**
- * SyncGroup: the leader hands out the assignment of a generation, and every member receives its own.
+ * SyncGroup: the leader submits the assignment for a generation, and each member receives its part.
  *
- * - 3 static membership (KIP-345); 4 flexible; 5 both sides say protocol type and name, which must agree (KIP-559).
+ * - v3: static membership (KIP-345). v4: flexible.
+ * - v5: both sides send the protocol type and name, which must match (KIP-559).
  */
 import { makeApi } from "../Api.ts"
 import { array, bytes, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,8 +1,8 @@
 /**
- * DescribeGroups: state and members of classic groups.
+ * DescribeGroups: returns the state and members of classic groups.
  *
- * - 3 authorized operations (KIP-430); 4 instance ids (KIP-345); 5 flexible.
- * - 6 an unknown group is answered by GROUP_ID_NOT_FOUND with a message (KIP-1043); before it is a group in state Dead.
+ * - v3: authorized operations (KIP-430). v4: instance ids (KIP-345). v5: flexible.
+ * - v6: an unknown group gets GROUP_ID_NOT_FOUND and a message (KIP-1043). Earlier versions report it as Dead.
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, bytes, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * ListGroups: the groups that this broker coordinates.
+ * ListGroups: lists the groups that this broker coordinates.
  *
- * - 3 flexible; 4 filter by state (KIP-518); 5 filter by type (KIP-848).
+ * - v3: flexible. v4: filter by state (KIP-518). v5: filter by type (KIP-848).
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,9 +1,9 @@
 /**
- * SaslHandshake: choose a SASL mechanism.
+ * SaslHandshake: selects a SASL mechanism.
  *
- * - 0 raw SASL tokens follow without Kafka headers; 1 they travel in SaslAuthenticate (KIP-152).
+ * - v0: raw SASL tokens follow, without Kafka headers. v1: tokens are sent in SaslAuthenticate (KIP-152).
  *
- * Never flexible: the client may not know the broker's versions yet (KAFKA-9577).
+ * No version is flexible, because the client may not know the broker's versions yet (KAFKA-9577).
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, message, string, type TypeOf } from "../Descriptor.ts"

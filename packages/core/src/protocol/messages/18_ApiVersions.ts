@@ -1,12 +1,12 @@
 /**
- * ApiVersions: which APIs and features the broker speaks. The first request on most connections.
+ * ApiVersions: returns the APIs and features that the broker supports. It is the first request on most connections.
  *
- * - 3 flexible body, name and version of the client (KIP-511), features in tagged fields (KIP-584).
- * - 4 a supported feature may have minimum version 0 (KAFKA-17011); in version 3 such features must be left out.
- * - 5 the client may say which cluster and node it believes to talk to (KIP-1242).
+ * - v3: flexible body; client name and version (KIP-511); features in tagged fields (KIP-584).
+ * - v4: a supported feature can have minimum version 0 (KAFKA-17011). In v3, such features must be omitted.
+ * - v5: the client can send the cluster and node that it expects to reach (KIP-1242).
  *
- * The answer's header is plain in every version. A request of an unknown version is answered by version 0 with
- * UNSUPPORTED_VERSION and one key, 18, without looking at its body.
+ * The response uses the plain header in every version. For an unknown request version, the broker ignores the body and
+ * sends a v0 response with UNSUPPORTED_VERSION and only API key 18.
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,9 +1,9 @@
 /**
- * CreateTopics: make topics.
+ * CreateTopics: creates topics.
  *
- * - 4 partitions and replication factor may be -1, the broker's defaults (KIP-464).
- * - 5 flexible; the answer shows the new topic's configs (KIP-525).
- * - 6 THROTTLING_QUOTA_EXCEEDED may be answered (KIP-599); 7 the answer has topic ids (KIP-516).
+ * - v4: the partition count and replication factor can be -1 for the broker's defaults (KIP-464).
+ * - v5: flexible; the response includes the new topic's configs (KIP-525).
+ * - v6: THROTTLING_QUOTA_EXCEEDED (KIP-599). v7: topic ids in the response (KIP-516).
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf, uuid } from "../Descriptor.ts"

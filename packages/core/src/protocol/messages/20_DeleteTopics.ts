@@ -1,8 +1,8 @@
 /**
- * DeleteTopics: remove topics by name, or by id from version 6.
+ * DeleteTopics: deletes topics by name or, from v6, by id.
  *
- * - 4 flexible; 5 an error message and THROTTLING_QUOTA_EXCEEDED (KIP-599); 6 `topics` in place of `topicNames`
- *   (KIP-516).
+ * - v4: flexible. v5: an error message and THROTTLING_QUOTA_EXCEEDED (KIP-599).
+ * - v6: `topics` replaces `topicNames` (KIP-516).
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, message, string, type TypeOf, uuid } from "../Descriptor.ts"

@@ -1,7 +1,8 @@
 /**
- * DeleteRecords: move the log start of partitions forward (KIP-107). Offset -1 means the high watermark.
+ * DeleteRecords: advances the log start offset of partitions (KIP-107). Offset -1 means the high watermark. On error,
+ * the returned low watermark is -1.
  *
- * - 2 flexible. A low watermark of -1 stands beside an error.
+ * - v2: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,8 +1,8 @@
 /**
- * InitProducerId: a producer gets its id and epoch, and with a transactional id fences its predecessors (KIP-98).
+ * InitProducerId: assigns a producer id and epoch. With a transactional id, it also fences earlier producers (KIP-98).
  *
- * - 2 flexible; 3 a producer may come back with its id to have the epoch raised (KIP-360).
- * - 4 PRODUCER_FENCED (KIP-588) and 5 TRANSACTION_ABORTABLE (KIP-890) may be answered; 6 two-phase commit (KIP-939).
+ * - v2: flexible. v3: a producer can send its current id to bump the epoch (KIP-360).
+ * - v4: PRODUCER_FENCED (KIP-588). v5: TRANSACTION_ABORTABLE (KIP-890). v6: two-phase commit (KIP-939).
  */
 import { makeApi } from "../Api.ts"
 import { bool, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * OffsetForLeaderEpoch: where a leader epoch ended in the log (KIP-101), for truncation and for validating positions.
+ * OffsetForLeaderEpoch: returns the end offset of a leader epoch (KIP-101), for truncation and position validation.
  *
- * - 2 the leader epoch that the client believes in (KIP-320); 3 replica id, -2 for a client; 4 flexible.
+ * - v2: the client's current leader epoch (KIP-320). v3: replica id, or -2 for a client. v4: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

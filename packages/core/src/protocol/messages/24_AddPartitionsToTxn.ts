@@ -1,11 +1,11 @@
 /**
- * AddPartitionsToTxn: partitions join a transaction before they are written to (KIP-98).
+ * AddPartitionsToTxn: adds partitions to a transaction before they are written to (KIP-98).
  *
- * - 0-3 one transaction, sent by producers: the `v3And...` fields. 2 PRODUCER_FENCED; 3 flexible.
- * - 4 several transactions, and asking without adding (`verifyOnly`), meant for brokers (KIP-890); 5
- *   TRANSACTION_ABORTABLE.
+ * - v0-3: one transaction, sent by producers in the `v3And...` fields. v2: PRODUCER_FENCED. v3: flexible.
+ * - v4: multiple transactions, and verification without adding (`verifyOnly`), intended for brokers (KIP-890).
+ * - v5: TRANSACTION_ABORTABLE.
  *
- * @platformatic/kafka sends 4 and 5 as a client.
+ * The @platformatic/kafka client also sends v4 and v5.
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * AddOffsetsToTxn: the offsets of a group join a transaction (KIP-98).
+ * AddOffsetsToTxn: adds a group's offsets to a transaction (KIP-98).
  *
- * - 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 TRANSACTION_ABORTABLE (KIP-890).
+ * - v2: PRODUCER_FENCED (KIP-588). v3: flexible. v4: TRANSACTION_ABORTABLE (KIP-890).
  */
 import { makeApi } from "../Api.ts"
 import { int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,9 +1,8 @@
 /**
- * EndTxn: commit or abort a transaction (KIP-98).
+ * EndTxn: commits or aborts a transaction (KIP-98).
  *
- * - 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 TRANSACTION_ABORTABLE (KIP-890).
- * - 5 the end raises the epoch, and the answer carries the id and epoch to go on with (KIP-890, transactions of
- *   version 2).
+ * - v2: PRODUCER_FENCED (KIP-588). v3: flexible. v4: TRANSACTION_ABORTABLE (KIP-890).
+ * - v5: bumps the epoch, and returns the producer id and epoch to use next (transactions v2, KIP-890).
  */
 import { makeApi } from "../Api.ts"
 import { bool, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

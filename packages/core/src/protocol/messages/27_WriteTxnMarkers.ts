@@ -1,8 +1,8 @@
 /**
- * WriteTxnMarkers: a transaction coordinator ends a transaction in the partitions that took part. Also the tool against
- * hanging transactions.
+ * WriteTxnMarkers: sent by a transaction coordinator to end a transaction in its partitions. Admin tools also use it to
+ * abort hanging transactions.
  *
- * - 1 flexible; 2 which version of the transaction protocol the marker belongs to (KIP-1228).
+ * - v1: flexible. v2: the marker's transaction protocol version (KIP-1228).
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int8, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,9 +1,10 @@
 /**
- * TxnOffsetCommit: offsets of a group that become visible with the end of a transaction (KIP-98).
+ * TxnOffsetCommit: commits group offsets that become visible when the transaction commits (KIP-98).
  *
- * - 2 leader epochs (KIP-320); 3 flexible, member and generation are checked (KIP-447); 4 TRANSACTION_ABORTABLE
- *   (KIP-890).
- * - 5 joins the transaction by itself (KIP-890, transactions of version 2); 6 topics by id instead of name (KIP-1319).
+ * - v2: leader epochs (KIP-320). v3: flexible; the member and generation are validated (KIP-447).
+ * - v4: TRANSACTION_ABORTABLE (KIP-890).
+ * - v5: implicitly adds the offsets to the transaction (transactions v2, KIP-890).
+ * - v6: topic ids instead of names (KIP-1319).
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"

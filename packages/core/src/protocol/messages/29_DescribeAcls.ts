@@ -1,10 +1,10 @@
 /**
- * DescribeAcls: access rules that match a filter. Enumerations are Kafka's: see `resourceType`, `operation` and
+ * DescribeAcls: returns the ACLs that match a filter. The enum values are Kafka's: see `resourceType`, `operation` and
  * `permissionType` in the authorizer.
  *
- * - 1 pattern types (KIP-290); 2 flexible; 3 resources of type user (KIP-373).
+ * - v1: pattern types (KIP-290). v2: flexible. v3: user resources (KIP-373).
  *
- * kafka-python 2.0.2 takes the presence of version 2 for a broker of release 2.5.
+ * kafka-python 2.0.2 identifies a broker that supports v2 as Kafka 2.5.
  */
 import { makeApi } from "../Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

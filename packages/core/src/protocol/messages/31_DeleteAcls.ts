@@ -1,7 +1,7 @@
 /**
- * DeleteAcls: remove the access rules that match filters.
+ * DeleteAcls: deletes the ACLs that match the filters.
  *
- * - 1 pattern types (KIP-290); 2 flexible; 3 resources of type user (KIP-373).
+ * - v1: pattern types (KIP-290). v2: flexible. v3: user resources (KIP-373).
  */
 import { makeApi } from "../Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * DescribeConfigs: effective configs of topics, brokers, groups. Null names = all.
+ * DescribeConfigs: returns the effective configs of topics, brokers and groups. A null key list means all keys.
  *
- * - 1 source and synonyms of a value (KIP-226); 3 types and documentation (KIP-569); 4 flexible.
+ * - v1: source and synonyms of a value (KIP-226). v3: types and documentation (KIP-569). v4: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

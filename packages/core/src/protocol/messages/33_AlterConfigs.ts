@@ -1,7 +1,7 @@
 /**
- * AlterConfigs: replace *all* dynamic configs of a resource. IncrementalAlterConfigs took its place (KIP-339).
+ * AlterConfigs: replaces *all* dynamic configs of a resource. Superseded by IncrementalAlterConfigs (KIP-339).
  *
- * - 2 flexible.
+ * - v2: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * AlterReplicaLogDirs: move replicas between the disks of a broker (KIP-113).
+ * AlterReplicaLogDirs: moves replicas between the disks of a broker (KIP-113).
  *
- * - 2 flexible.
+ * - v2: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

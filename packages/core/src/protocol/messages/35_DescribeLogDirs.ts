@@ -1,8 +1,9 @@
 /**
- * DescribeLogDirs: disks of a broker and the size of the replicas on them (KIP-113). Null topics = all.
+ * DescribeLogDirs: returns a broker's disks and the size of the replicas on them (KIP-113). Null topics means all
+ * topics.
  *
- * - 2 flexible; 3 an error code for the whole answer (KIP-784); 4 size and free space, -1 unknown (KIP-827); 5 cordoned
- *   disks (KIP-1066).
+ * - v2: flexible. v3: a top-level error code (KIP-784).
+ * - v4: total and free space, or -1 if unknown (KIP-827). v5: cordoned disks (KIP-1066).
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,8 @@
 /**
- * SaslAuthenticate: one step of the exchange of a SASL mechanism (KIP-152).
+ * SaslAuthenticate: performs one step of a SASL exchange (KIP-152).
  *
- * - 1 lifetime of the session; when it is above 0 the client authenticates again before (KIP-368); 2 flexible.
+ * - v1: the session lifetime. If it is above 0, the client must re-authenticate before it ends (KIP-368).
+ * - v2: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { bytes, int16, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * CreatePartitions: raise the number of partitions of topics (KIP-195). `count` is the new total.
+ * CreatePartitions: increases the partition count of topics (KIP-195). `count` is the new total.
  *
- * - 2 flexible; 3 THROTTLING_QUOTA_EXCEEDED may be answered (KIP-599).
+ * - v2: flexible. v3: THROTTLING_QUOTA_EXCEEDED (KIP-599).
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

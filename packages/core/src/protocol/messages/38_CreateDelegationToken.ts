@@ -1,7 +1,7 @@
 /**
- * CreateDelegationToken: a token that stands for its owner (KIP-48).
+ * CreateDelegationToken: creates a token that authenticates as its owner (KIP-48).
  *
- * - 2 flexible; 3 a token for someone else, and who asked for it (KIP-373).
+ * - v2: flexible. v3: tokens for other users, and the requester in the response (KIP-373).
  */
 import { makeApi } from "../Api.ts"
 import { array, bytes, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * RenewDelegationToken: a token lives longer (KIP-48).
+ * RenewDelegationToken: extends a token's expiration time (KIP-48).
  *
- * - 2 flexible.
+ * - v2: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { bytes, int16, int32, int64, message, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * ExpireDelegationToken: a token ends earlier; at once with a negative period (KIP-48).
+ * ExpireDelegationToken: expires a token early, or immediately if the period is negative (KIP-48).
  *
- * - 2 flexible.
+ * - v2: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { bytes, int16, int32, int64, message, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * DescribeDelegationToken: tokens of some owners; null = all (KIP-48).
+ * DescribeDelegationToken: returns the tokens of the given owners, or all tokens if the list is null (KIP-48).
  *
- * - 2 flexible; 3 who asked for the token (KIP-373).
+ * - v2: flexible. v3: the token's requester (KIP-373).
  */
 import { makeApi } from "../Api.ts"
 import { array, bytes, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

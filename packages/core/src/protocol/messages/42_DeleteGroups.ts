@@ -1,7 +1,7 @@
 /**
- * DeleteGroups: remove empty groups (KIP-229).
+ * DeleteGroups: deletes empty groups (KIP-229).
  *
- * - 2 flexible; 3 a message per group.
+ * - v2: flexible. v3: an error message per group.
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

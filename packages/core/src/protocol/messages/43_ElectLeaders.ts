@@ -1,7 +1,7 @@
 /**
- * ElectLeaders: let the preferred replica, or any, lead (KIP-183). Null partitions = all.
+ * ElectLeaders: triggers a preferred or unclean leader election (KIP-183). Null partitions means all partitions.
  *
- * - 1 election type and a top-level error (KIP-460); 2 flexible.
+ * - v1: election type and a top-level error (KIP-460). v2: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * IncrementalAlterConfigs: set (0), delete (1), append to (2) or subtract from (3) single configs (KIP-339).
+ * IncrementalAlterConfigs: sets (0), deletes (1), appends to (2) or subtracts from (3) individual configs (KIP-339).
  *
- * - 1 flexible.
+ * - v1: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,8 @@
 /**
- * AlterPartitionReassignments: give partitions other replicas (KIP-455). Null replicas cancel a reassignment.
+ * AlterPartitionReassignments: reassigns partitions to other replicas (KIP-455). A null replica list cancels a
+ * reassignment.
  *
- * - 1 whether the replication factor may change with it (KIP-860).
+ * - v1: whether the replication factor is allowed to change (KIP-860).
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,5 +1,5 @@
 /**
- * ListPartitionReassignments: the reassignments that are under way (KIP-455). Null topics = all.
+ * ListPartitionReassignments: lists the reassignments in progress (KIP-455). Null topics means all topics.
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

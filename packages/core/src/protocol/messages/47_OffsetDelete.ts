@@ -1,5 +1,6 @@
 /**
- * OffsetDelete: forget committed offsets of a group for topics that it does not subscribe to (KIP-496). Never flexible.
+ * OffsetDelete: deletes a group's committed offsets for topics that it does not subscribe to (KIP-496). No version is
+ * flexible.
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,8 +1,8 @@
 /**
- * DescribeClientQuotas: quotas that match a filter of entities (KIP-546).
+ * DescribeClientQuotas: returns the quotas that match an entity filter (KIP-546). The match types are 0 (exact name), 1
+ * (default entity) and 2 (any). A null name in the response means the default entity.
  *
- * - 1 flexible. Match types: 0 exact name, 1 the default entity, 2 any. A null name in the answer is the default
- *   entity.
+ * - v1: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, float64, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

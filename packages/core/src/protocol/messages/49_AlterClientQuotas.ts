@@ -1,7 +1,7 @@
 /**
- * AlterClientQuotas: set or remove quotas of entities (KIP-546). A null name is the default entity.
+ * AlterClientQuotas: sets or removes the quotas of entities (KIP-546). A null name means the default entity.
  *
- * - 1 flexible.
+ * - v1: flexible.
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, float64, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,5 +1,6 @@
 /**
- * DescribeUserScramCredentials: which SCRAM mechanisms a user has, never the secrets (KIP-554). Null or no users = all.
+ * DescribeUserScramCredentials: returns the SCRAM mechanisms of users, but never their secrets (KIP-554). A null or
+ * empty list means all users.
  */
 import { makeApi } from "../Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

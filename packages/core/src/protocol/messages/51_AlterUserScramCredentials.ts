@@ -1,6 +1,6 @@
 /**
- * AlterUserScramCredentials: add, replace or remove SCRAM credentials (KIP-554). Salted on the client: the password
- * itself is never sent.
+ * AlterUserScramCredentials: adds, replaces or removes SCRAM credentials (KIP-554). The client sends a salted hash,
+ * never the password itself.
  */
 import { makeApi } from "../Api.ts"
 import { array, bytes, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,8 @@
 /**
- * DescribeQuorum: who takes part in the metadata log, who leads it, how far each is (KIP-595).
+ * DescribeQuorum: returns the leader and replicas of the metadata log, with each replica's progress (KIP-595).
  *
- * - 1 when a participant was heard last, and had everything (KIP-836); 2 directory ids, messages and addresses (KIP-853).
+ * - v1: each replica's last fetch time and last caught-up time (KIP-836).
+ * - v2: directory ids, error messages and addresses (KIP-853).
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf, uint16, uuid } from "../Descriptor.ts"

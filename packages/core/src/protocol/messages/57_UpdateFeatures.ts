@@ -1,8 +1,8 @@
 /**
- * UpdateFeatures: change finalized feature levels (KIP-584).
+ * UpdateFeatures: changes finalized feature levels (KIP-584).
  *
- * - 1 validate only, and upgrade types in place of `allowDowngrade` (KIP-778).
- * - 2 one result for the whole request in place of one per feature (KIP-1022).
+ * - v1: validate-only mode; upgrade types replace `allowDowngrade` (KIP-778).
+ * - v2: one result for the whole request instead of one per feature (KIP-1022).
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

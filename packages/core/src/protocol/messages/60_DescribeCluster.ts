@@ -1,7 +1,7 @@
 /**
- * DescribeCluster: brokers, controller and cluster id (KIP-700).
+ * DescribeCluster: returns the brokers, the controller and the cluster id (KIP-700).
  *
- * - 1 brokers (1) or controllers (2) (KIP-919); 2 fenced brokers on request (KIP-1073).
+ * - v1: endpoint type, 1 for brokers or 2 for controllers (KIP-919). v2: optionally, fenced brokers (KIP-1073).
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,5 +1,5 @@
 /**
- * DescribeProducers: the producers that a partition remembers (KIP-664).
+ * DescribeProducers: returns the active producers of partitions (KIP-664).
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

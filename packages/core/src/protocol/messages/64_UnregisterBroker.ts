@@ -1,5 +1,5 @@
 /**
- * UnregisterBroker: forget a broker that will not come back (KIP-500).
+ * UnregisterBroker: unregisters a broker that has been permanently removed (KIP-500).
  */
 import { makeApi } from "../Api.ts"
 import { int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,5 +1,5 @@
 /**
- * DescribeTransactions: state and partitions of transactions by transactional id (KIP-664).
+ * DescribeTransactions: returns the state and partitions of transactions, by transactional id (KIP-664).
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * ListTransactions: the transactions that this broker coordinates (KIP-664).
+ * ListTransactions: lists the transactions that this broker coordinates (KIP-664).
  *
- * - 1 only those that last longer than a time, -1 = all (KIP-994); 2 only those whose id matches a pattern (KIP-1152).
+ * - v1: filter by minimum duration, or -1 for all (KIP-994). v2: filter by transactional id pattern (KIP-1152).
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,10 +1,11 @@
 /**
- * ConsumerGroupHeartbeat: the one request of a member of a new-protocol group: join, report, receive an assignment,
- * leave (KIP-848).
+ * ConsumerGroupHeartbeat: the single request with which a member joins a consumer group, reports its state, receives
+ * its assignment and leaves (KIP-848).
  *
- * - 1 subscription by regular expression, and the member makes its own id (KIP-1082).
+ * - v1: subscription by regular expression; the member generates its own id (KIP-1082).
  *
- * Member epoch 0 joins, -1 leaves, -2 leaves for a while as a static member. Null fields mean "as before".
+ * The member epoch is 0 to join, -1 to leave, and -2 for a static member to leave temporarily. Null fields mean
+ * "unchanged".
  */
 import { makeApi } from "../Api.ts"
 import { array, int16, int32, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * ConsumerGroupDescribe: state and members of new-protocol groups (KIP-848).
+ * ConsumerGroupDescribe: returns the state and members of consumer groups (KIP-848).
  *
- * - 1 whether a member speaks the classic protocol (KIP-1099).
+ * - v1: whether each member uses the classic protocol (KIP-1099).
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int8, int16, int32, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"

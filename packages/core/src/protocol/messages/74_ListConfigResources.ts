@@ -1,7 +1,8 @@
 /**
- * ListConfigResources: names of resources that have configs of their own.
+ * ListConfigResources: lists the names of resources that have their own configs.
  *
- * - 0 only subscriptions to client metrics (KIP-714); 1 any type (KIP-1142). No types = all of them.
+ * - v0: only client metrics subscriptions (KIP-714).
+ * - v1: any resource type (KIP-1142). An empty list means all types.
  */
 import { makeApi } from "../Api.ts"
 import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"

@@ -1,5 +1,5 @@
 /**
- * DescribeTopicPartitions: topics in pages that stop and go on at a cursor (KIP-966).
+ * DescribeTopicPartitions: describes topics, paginated with a cursor (KIP-966).
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int16, int32, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"

@@ -1,7 +1,7 @@
 /**
- * AddRaftVoter: let a node vote on the cluster's metadata (KIP-853).
+ * AddRaftVoter: adds a voter to the metadata quorum (KIP-853).
  *
- * - 1 whether the answer waits until the new set of voters is committed (KIP-1186).
+ * - v1: whether the response waits until the new voter set is committed (KIP-1186).
  */
 import { makeApi } from "../Api.ts"
 import { array, bool, int16, int32, message, string, type TypeOf, uint16, uuid } from "../Descriptor.ts"

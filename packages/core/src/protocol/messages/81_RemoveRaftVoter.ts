@@ -1,5 +1,5 @@
 /**
- * RemoveRaftVoter: a node votes on the cluster's metadata no longer (KIP-853).
+ * RemoveRaftVoter: removes a voter from the metadata quorum (KIP-853).
  */
 import { makeApi } from "../Api.ts"
 import { int16, int32, message, string, type TypeOf, uuid } from "../Descriptor.ts"

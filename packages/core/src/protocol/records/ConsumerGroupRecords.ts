@@ -1,17 +1,19 @@
 /**
- * Groups of the new protocol in `__consumer_offsets` (KIP-848), one kind of record for each thing that changes alone.
+ * Descriptors for the consumer group records in `__consumer_offsets` (KIP-848). Each independently changing part of a
+ * group's state has its own record type.
  *
- * | key type | what |
+ * | key type | content |
  * |---|---|
- * | 3 | epoch of the group |
- * | 5 | a member: subscription and identity |
- * | 6 | epoch of the target assignment |
- * | 7 | what a member shall have |
- * | 8 | what a member has, and what it must give up first |
- * | 16 | a regular expression and the topics that it stood for |
+ * | 3 | the group epoch |
+ * | 5 | a member's subscription and identity |
+ * | 6 | the target assignment epoch |
+ * | 7 | a member's target assignment |
+ * | 8 | a member's current assignment and pending revocations |
+ * | 16 | a regular expression and the topics that it matched |
  *
- * Type 4, partition metadata, was given up for a hash in type 3 (KIP-1101) and is not spoken. A null value deletes.
- * `classicMemberMetadata` is a tagged struct whose default in Kafka is an empty one, not null: null is written.
+ * Kafka replaced type 4 (partition metadata) with a hash in type 3 (KIP-1101), so it is not supported. A null value is
+ * a tombstone. `classicMemberMetadata` is a tagged struct whose default in Kafka is an empty struct, so null is written
+ * explicitly.
  */
 import { array, bytes, int8, int32, int64, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
 

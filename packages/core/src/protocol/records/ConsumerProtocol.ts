@@ -1,11 +1,13 @@
 /**
- * What consumers of a classic group put into the opaque bytes of JoinGroup and SyncGroup (protocol type "consumer").
+ * The subscription and assignment formats that consumers in a classic group (protocol type "consumer") embed in the
+ * opaque bytes of JoinGroup and SyncGroup. Both start with an int16 version.
  *
- * - Both begin with their version, int16. 1 partitions that the member owns (KIP-429); 2 the generation in which it got
- *   them (KIP-792); 3 its rack (KIP-881).
+ * - v1: the member's owned partitions (KIP-429). v2: the generation in which it got them (KIP-792).
+ * - v3: the member's rack (KIP-881).
  *
- * A version above 3 is read as 3: newer ones only add at the end. The broker reads these to show topics of members
- * and to let old members join new-protocol groups; it never decides an assignment of a classic group.
+ * Versions above 3 are read as v3, because newer versions only append fields. The broker reads these formats to show
+ * the topics of members and to let classic members join consumer groups. It never computes the assignment for a classic
+ * group.
  */
 import { array, bytes, int32, message, string, type TypeOf } from "../Descriptor.ts"
 

@@ -1,12 +1,12 @@
 /**
- * The envelope of versioned data inside records and opaque bytes.
+ * The envelope for versioned data inside records and opaque byte fields.
  *
  * ```text
- * key    type int16, fields     (which schema; a key has one version for ever)
+ * key    type int16, fields     (the type selects the schema, which has only one version)
  * value  version int16, fields
  * ```
- * Consumer protocol data and control records have the same form as a value. The bytes given out are of their own,
- * small, and belong to the caller.
+ * Consumer protocol data and control records have the same layout as a value. The encoders return small, newly
+ * allocated arrays that the caller owns.
  */
 import { assert } from "../../base/Assert.ts"
 import { includes, type Message, type Partially } from "../Descriptor.ts"
@@ -24,11 +24,11 @@ const encodeBehind = <A>(int16: number, message: Message<A>, version: number, va
   return writer.finishBytes().slice()
 }
 
-/** Key of a record: its type, then the fields in version 0. */
+/** Encodes a record key: its type, then its fields in version 0. */
 export const encodeKey = <A>(type: number, message: Message<A>, value: Partially<A>): Uint8Array =>
   encodeBehind(type, message, 0, value)
 
-/** Type of a key, by which the caller chooses the schema for `decodeKey`. */
+/** Reads a key's type, which tells the caller which schema to pass to `decodeKey`. */
 export const keyType = (bytes: Uint8Array): number => new Reader(bytes).int16()
 
 export const decodeKey = <A>(message: Message<A>, bytes: Uint8Array): A => {
@@ -37,13 +37,13 @@ export const decodeKey = <A>(message: Message<A>, bytes: Uint8Array): A => {
   return codecOf(message, 0).decode(reader)
 }
 
-/** Value of a record: its version, then the fields in that version. */
+/** Encodes a record value: its version, then its fields in that version. */
 export const encodeVersioned = <A>(message: Message<A>, version: number, value: Partially<A>): Uint8Array => {
   assert(includes(message.versions, version), `${message.name} has no version ${version}`)
   return encodeBehind(version, message, version, value)
 }
 
-/** Throws `ProtocolError` for a version that is not known. */
+/** Decodes a record value. Throws `ProtocolError` for an unknown version. */
 export const decodeVersioned = <A>(message: Message<A>, bytes: Uint8Array): A => {
   const reader = new Reader(bytes)
   const version = reader.int16()
@@ -51,7 +51,7 @@ export const decodeVersioned = <A>(message: Message<A>, bytes: Uint8Array): A =>
   return codecOf(message, version).decode(reader)
 }
 
-/** For data whose newer versions only add at the end: a version beyond ours is read as our newest. */
+/** Decodes data whose newer versions only append fields. An unknown newer version is read as the latest known one. */
 export const decodeVersionedLenient = <A>(message: Message<A>, bytes: Uint8Array): A => {
   const reader = new Reader(bytes)
   const version = Math.min(reader.int16(), message.versions.last)

@@ -1,10 +1,10 @@
 /**
- * A classic group in `__consumer_offsets`: generation, chosen protocol and members with their assignments.
+ * The record for a classic group in `__consumer_offsets` (key type 2): its generation, selected protocol, members and
+ * assignments.
  *
- * - Key type 2. Value 1 has the rebalance timeout, 2 the time of the last change, 3 instance ids (KIP-345), 4 is
- *   flexible.
+ * - Value v1: rebalance timeout. v2: time of the last state change. v3: instance ids (KIP-345). v4: flexible.
  *
- * Kafka 4.3.1 writes values of version 3. A null value is a deleted group.
+ * Kafka 4.3.1 writes v3 values. A null value deletes the group.
  */
 import { array, bytes, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
 

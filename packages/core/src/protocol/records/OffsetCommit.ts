@@ -1,11 +1,12 @@
 /**
- * A committed offset in `__consumer_offsets`: the key under which compaction keeps one record, and its value.
+ * The record for a committed offset in `__consumer_offsets` (key type 1, or 0 before Kafka 0.9). Compaction keeps one
+ * record per key.
  *
- * - Key type 1 (0 in logs of Kafka before 0.9). Value 3 has the leader epoch (KIP-320); 1 an expiry, which 2 removed
- *   again; 4 is flexible, with the topic id as a tagged field.
+ * - Value v1: an expiration time, removed again in v2. v3: leader epoch (KIP-320).
+ * - Value v4: flexible, with the topic id as a tagged field.
  *
- * The type stands in front of the key and the version in front of the value, both int16: see CoordinatorRecord.ts.
- * Kafka 4.3.1 writes values of version 4. A null value forgets the offset.
+ * The key starts with its type and the value with its version, both int16: see `CoordinatorRecord.ts`. Kafka 4.3.1
+ * writes v4 values. A null value deletes the offset.
  */
 import { int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"
 

@@ -1,9 +1,9 @@
 /**
- * The state of a transaction in `__transaction_state`.
+ * The record for a transaction's state in `__transaction_state` (key type 0).
  *
- * - Key type 0. Value 1 is flexible; its tagged fields belong to transactions of version 2 (KIP-890).
+ * - Value v1: flexible, with tagged fields for transactions v2 (KIP-890).
  *
- * A null value is a forgotten transactional id.
+ * A null value deletes the transactional id.
  */
 import { array, int8, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
 

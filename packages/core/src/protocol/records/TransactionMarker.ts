@@ -1,6 +1,6 @@
 /**
- * Small data of transactions inside the log: the type (key) and value of a control record, and an entry of the index of
- * aborted transactions. Each has its version, int16, in front.
+ * Descriptors for transaction data in a partition's log: the key (type) and value of a control record, and an entry in
+ * the index of aborted transactions. Each is prefixed with an int16 version.
  */
 import { int16, int32, int64, message, type TypeOf } from "../Descriptor.ts"
 
