@@ -19,7 +19,12 @@ const MIB = 1024 * 1024
 const GENERAL: ReadonlyArray<ConfigDefinition> = [
   define("node.id", "int", null, "The id of this node. It must be unique in the cluster.", { min: 0 }),
   define("broker.id", "int", -1, "The older name for node.id.", { min: -1 }),
-  define("process.roles", "list", "broker,controller", "The roles of this node. Every node is a broker, and the voters are also controllers."),
+  define(
+    "process.roles",
+    "list",
+    "broker,controller",
+    "The roles of this node. Every node is a broker, and the voters are also controllers."
+  ),
   define("broker.rack", "string", null, "The rack of this node. The replicas of a partition are spread across racks."),
   define(
     "listeners",
@@ -35,7 +40,12 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
   ),
   define("log.dir", "list", "./chronik-data", "The data directory of this node."),
   define("log.dirs", "list", null, "Kafka's list form of log.dir. Only one directory is supported."),
-  define("auto.create.topics.enable", "boolean", true, "Whether a Metadata request automatically creates missing topics."),
+  define(
+    "auto.create.topics.enable",
+    "boolean",
+    true,
+    "Whether a Metadata request automatically creates missing topics."
+  ),
   define("delete.topic.enable", "boolean", true, "Whether topics can be deleted with DeleteTopics."),
   define("num.partitions", "int", 1, "The default number of partitions for a new topic.", {
     min: 1,
@@ -79,7 +89,8 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
     "metadata.acks",
     "string",
     "quorum",
-    `${ALONE}When a config or quota change is acknowledged: quorum (once committed) or leader (the change may ` + "be lost in a failover).",
+    `${ALONE}When a config or quota change is acknowledged: quorum (once committed) or leader (the change may ` +
+      "be lost in a failover).",
     {
       values: ["quorum", "leader"]
     }
@@ -98,9 +109,14 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
   ),
   define("socket.send.buffer.bytes", "int", 102_400, `${KEPT}The operating system's default is used.`),
   define("socket.receive.buffer.bytes", "int", 102_400, `${KEPT}The operating system's default is used.`),
-  define("socket.listen.backlog.size", "int", 1024, "The maximum number of connections waiting to be accepted.", { min: 1 }),
+  define("socket.listen.backlog.size", "int", 1024, "The maximum number of connections waiting to be accepted.", {
+    min: 1
+  }),
   define("connections.max.idle.ms", "long", 600_000, "The broker closes connections that are idle for this long."),
-  define("max.connections", "int", 2_147_483_647, "The maximum number of connections to this node.", { min: 0, ...CLUSTER_WIDE }),
+  define("max.connections", "int", 2_147_483_647, "The maximum number of connections to this node.", {
+    min: 0,
+    ...CLUSTER_WIDE
+  }),
   define("max.connections.per.ip", "int", 2_147_483_647, "The maximum number of connections from one IP address.", {
     min: 0,
     ...CLUSTER_WIDE
@@ -113,14 +129,16 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     "fetch.max.bytes",
     "int",
     55 * MIB,
-    "The maximum number of bytes in a Fetch response, capped at 16 MiB. One whole batch is returned even if it " + "is larger.",
+    "The maximum number of bytes in a Fetch response, capped at 16 MiB. One whole batch is returned even if it " +
+      "is larger.",
     { min: 1024 }
   ),
   define(
     "queued.max.request.bytes",
     "long",
     -1,
-    "The maximum number of request bytes held in memory, capped at 256 MiB. Above the limit, the broker stops " + "reading from connections."
+    "The maximum number of request bytes held in memory, capped at 256 MiB. Above the limit, the broker stops " +
+      "reading from connections."
   ),
   define(
     "max.connections.per.ip.overrides",
@@ -130,7 +148,9 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     {
       ...CLUSTER_WIDE,
       check: (text) =>
-        connectionOverrides(text) === undefined ? "Expected IP addresses with limits, such as 10.0.0.1:200,[::1]:0" : undefined
+        connectionOverrides(text) === undefined
+          ? "Expected IP addresses with limits, such as 10.0.0.1:200,[::1]:0"
+          : undefined
     }
   ),
   define(
@@ -140,15 +160,16 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     "The maximum number of new connections per second. Further connections are delayed.",
     { min: 0, ...CLUSTER_WIDE }
   ),
-  define("max.request.partition.size.limit", "int", 2000, "The maximum number of partitions in one DescribeTopicPartitions response.", {
-    min: 1
-  }),
   define(
-    "fetch.purgatory.purge.interval.requests",
+    "max.request.partition.size.limit",
     "int",
-    1000,
-    `${KEPT}Completed requests leave nothing to purge.`
+    2000,
+    "The maximum number of partitions in one DescribeTopicPartitions response.",
+    {
+      min: 1
+    }
   ),
+  define("fetch.purgatory.purge.interval.requests", "int", 1000, `${KEPT}Completed requests leave nothing to purge.`),
   define(
     "producer.purgatory.purge.interval.requests",
     "int",
@@ -161,7 +182,13 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     1,
     `${KEPT}Completed requests leave nothing to purge.`
   ),
-  define("max.incremental.fetch.session.cache.slots", "int", 1000, "The maximum number of incremental fetch sessions on this node.", { min: 0 })
+  define(
+    "max.incremental.fetch.session.cache.slots",
+    "int",
+    1000,
+    "The maximum number of incremental fetch sessions on this node.",
+    { min: 0 }
+  )
 ]
 
 const QUOTAS: ReadonlyArray<ConfigDefinition> = [
@@ -169,8 +196,16 @@ const QUOTAS: ReadonlyArray<ConfigDefinition> = [
     min: 1
   }),
   define("quota.window.size.seconds", "int", 1, "The time span of each client quota sample.", { min: 1 }),
-  define("controller.quota.window.num", "int", 11, "The number of samples kept for the controller_mutation_rate quota.", { min: 1 }),
-  define("controller.quota.window.size.seconds", "int", 1, "The time span of each controller_mutation_rate sample.", { min: 1 }),
+  define(
+    "controller.quota.window.num",
+    "int",
+    11,
+    "The number of samples kept for the controller_mutation_rate quota.",
+    { min: 1 }
+  ),
+  define("controller.quota.window.size.seconds", "int", 1, "The time span of each controller_mutation_rate sample.", {
+    min: 1
+  }),
   define("replication.quota.window.num", "int", 11, KEPT, { min: 1 }),
   define("replication.quota.window.size.seconds", "int", 1, KEPT, { min: 1 }),
   define("alter.log.dirs.replication.quota.window.num", "int", 11, KEPT, { min: 1 }),
@@ -178,7 +213,10 @@ const QUOTAS: ReadonlyArray<ConfigDefinition> = [
 ]
 
 const REPLICATION: ReadonlyArray<ConfigDefinition> = [
-  define("min.insync.replicas", "int", 1, "The default for the topic config of the same name.", { min: 1, ...CLUSTER_WIDE }),
+  define("min.insync.replicas", "int", 1, "The default for the topic config of the same name.", {
+    min: 1,
+    ...CLUSTER_WIDE
+  }),
   define(
     "unclean.leader.election.enable",
     "boolean",
@@ -205,7 +243,8 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "replica.selector.class",
     "string",
     null,
-    "Set to org.apache.kafka.common.replica.RackAwareReplicaSelector to let consumers that set client.rack " + "fetch from a replica in their rack. With any other value, all consumers fetch from the leader."
+    "Set to org.apache.kafka.common.replica.RackAwareReplicaSelector to let consumers that set client.rack " +
+      "fetch from a replica in their rack. With any other value, all consumers fetch from the leader."
   ),
   define(
     "auto.leader.rebalance.enable",
@@ -229,17 +268,24 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "broker.session.timeout.ms",
     "int",
     2_000,
-    `${ALONE}The controller fences a node that sends no heartbeat for this long. A node whose process has ` + "exited is fenced immediately.",
+    `${ALONE}The controller fences a node that sends no heartbeat for this long. A node whose process has ` +
+      "exited is fenced immediately.",
     { min: 50 }
   ),
   define(
     "disk.stall.timeout.ms",
     "int",
     10_000,
-    "A node reports its disk as stalled when one write or fsync takes this long. In a cluster, it then gives " + "up leadership of its partitions.",
+    "A node reports its disk as stalled when one write or fsync takes this long. In a cluster, it then gives " +
+      "up leadership of its partitions.",
     { min: 100 }
   ),
-  define("controlled.shutdown.enable", "boolean", true, `${KEPT}A node always transfers leadership during a graceful shutdown.`),
+  define(
+    "controlled.shutdown.enable",
+    "boolean",
+    true,
+    `${KEPT}A node always transfers leadership during a graceful shutdown.`
+  ),
   define(
     "metadata.log.max.record.bytes.between.snapshots",
     "long",

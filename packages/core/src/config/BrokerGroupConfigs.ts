@@ -16,27 +16,46 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
   define("group.min.session.timeout.ms", "int", 6000, "The minimum session timeout that a group member can request.", {
     min: 0
   }),
-  define("group.max.session.timeout.ms", "int", 1_800_000, "The maximum session timeout that a group member can request.", {
-    min: 0
-  }),
+  define(
+    "group.max.session.timeout.ms",
+    "int",
+    1_800_000,
+    "The maximum session timeout that a group member can request.",
+    {
+      min: 0
+    }
+  ),
   define("group.max.size", "int", 2_147_483_647, "The maximum number of members in a classic group.", { min: 1 }),
-  define("group.coordinator.rebalance.protocols", "list", "classic,consumer", "The enabled group rebalance protocols.", {
-    values: ["classic", "consumer", "share", "streams"]
-  }),
+  define(
+    "group.coordinator.rebalance.protocols",
+    "list",
+    "classic,consumer",
+    "The enabled group rebalance protocols.",
+    {
+      values: ["classic", "consumer", "share", "streams"]
+    }
+  ),
   define("group.coordinator.threads", "int", 4, `${KEPT}All coordinators run on one event loop.`, { min: 1 }),
   define("group.coordinator.background.threads", "int", 2, `${KEPT}All coordinators run on one event loop.`, {
     min: 1
   }),
-  define("group.coordinator.append.linger.ms", "int", -1, `${KEPT}Records that arrive during one sync are batched into one write.`, {
-    min: -1
-  }),
+  define(
+    "group.coordinator.append.linger.ms",
+    "int",
+    -1,
+    `${KEPT}Records that arrive during one sync are batched into one write.`,
+    {
+      min: -1
+    }
+  ),
   define("group.coordinator.cached.buffer.max.bytes", "int", 1_048_588, KEPT, { min: 524_288, ...CLUSTER_WIDE }),
   // --- consumer groups
   define(
     "group.consumer.heartbeat.interval.ms",
     "int",
     5000,
-    "The heartbeat interval for members of consumer groups. A group can override it with " + "consumer.heartbeat.interval.ms.",
+    "The heartbeat interval for members of consumer groups. A group can override it with " +
+      "consumer.heartbeat.interval.ms.",
     { min: 1 }
   ),
   define(
@@ -57,7 +76,8 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "group.consumer.session.timeout.ms",
     "int",
     45_000,
-    "A member of a consumer group is removed if it sends no heartbeat for this long. A group can override it " + "with consumer.session.timeout.ms.",
+    "A member of a consumer group is removed if it sends no heartbeat for this long. A group can override it " +
+      "with consumer.session.timeout.ms.",
     { min: 1 }
   ),
   define(
@@ -78,7 +98,8 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "group.consumer.assignment.interval.ms",
     "int",
     1000,
-    "The minimum time between two computations of a consumer group's assignment. A group can override it with " + "consumer.assignment.interval.ms.",
+    "The minimum time between two computations of a consumer group's assignment. A group can override it with " +
+      "consumer.assignment.interval.ms.",
     { min: 0, ...CLUSTER_WIDE }
   ),
   define(
@@ -95,7 +116,9 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "The maximum assignment interval that can be configured for a consumer group.",
     { min: 0 }
   ),
-  define("group.consumer.max.size", "int", 2_147_483_647, "The maximum number of members in a consumer group.", { min: 1 }),
+  define("group.consumer.max.size", "int", 2_147_483_647, "The maximum number of members in a consumer group.", {
+    min: 1
+  }),
   define(
     "group.consumer.assignors",
     "list",
@@ -107,28 +130,45 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "group.consumer.migration.policy",
     "string",
     "bidirectional",
-    "Whether a non-empty group can switch protocols: upgrade (classic to consumer), downgrade (consumer to " + "classic), bidirectional or disabled. An empty group can always switch.",
+    "Whether a non-empty group can switch protocols: upgrade (classic to consumer), downgrade (consumer to " +
+      "classic), bidirectional or disabled. An empty group can always switch.",
     { values: ["disabled", "downgrade", "upgrade", "bidirectional"] }
   ),
   // --- offsets
-  define("offsets.topic.num.partitions", "int", 50, "The number of partitions of __consumer_offsets. It is fixed when the topic is created.", {
-    min: 1
-  }),
-  define("offsets.topic.replication.factor", "short", 1, "The replication factor with which __consumer_offsets is created.", {
-    min: 1
-  }),
-  define("offsets.topic.segment.bytes", "int", 100 * MIB, "The segment.bytes value for __consumer_offsets.", { min: 1 }),
-  define("offsets.topic.compression.codec", "int", 0, KEPT, { min: 0, max: 4 }),
   define(
-    "offsets.retention.minutes",
+    "offsets.topic.num.partitions",
     "int",
-    10_080,
-    "How long the committed offsets of an empty group are retained.",
-    { min: 1 }
+    50,
+    "The number of partitions of __consumer_offsets. It is fixed when the topic is created.",
+    {
+      min: 1
+    }
   ),
-  define("offsets.retention.check.interval.ms", "long", 600_000, "How often the coordinator checks for expired offsets.", {
+  define(
+    "offsets.topic.replication.factor",
+    "short",
+    1,
+    "The replication factor with which __consumer_offsets is created.",
+    {
+      min: 1
+    }
+  ),
+  define("offsets.topic.segment.bytes", "int", 100 * MIB, "The segment.bytes value for __consumer_offsets.", {
     min: 1
   }),
+  define("offsets.topic.compression.codec", "int", 0, KEPT, { min: 0, max: 4 }),
+  define("offsets.retention.minutes", "int", 10_080, "How long the committed offsets of an empty group are retained.", {
+    min: 1
+  }),
+  define(
+    "offsets.retention.check.interval.ms",
+    "long",
+    600_000,
+    "How often the coordinator checks for expired offsets.",
+    {
+      min: 1
+    }
+  ),
   define("offset.metadata.max.bytes", "int", 4096, "The maximum length of the metadata string in an offset commit."),
   define(
     "offsets.commit.timeout.ms",

@@ -13,37 +13,81 @@ export const LOG_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     values: ["compact", "delete"],
     ...CLUSTER_WIDE
   }),
-  define("log.retention.ms", "long", null, "The default for the topic config retention.ms. Takes precedence over log.retention.minutes.", {
-    min: -1,
-    ...CLUSTER_WIDE
-  }),
-  define("log.retention.minutes", "int", null, "The default for the topic config retention.ms, in minutes. Takes precedence over log.retention.hours.", {
-    min: -1
-  }),
+  define(
+    "log.retention.ms",
+    "long",
+    null,
+    "The default for the topic config retention.ms. Takes precedence over log.retention.minutes.",
+    {
+      min: -1,
+      ...CLUSTER_WIDE
+    }
+  ),
+  define(
+    "log.retention.minutes",
+    "int",
+    null,
+    "The default for the topic config retention.ms, in minutes. Takes precedence over log.retention.hours.",
+    {
+      min: -1
+    }
+  ),
   define("log.retention.hours", "int", 168, "The default for the topic config retention.ms, in hours.", { min: -1 }),
   define("log.retention.bytes", "long", -1, "The default for the topic config retention.bytes.", CLUSTER_WIDE),
-  define("log.retention.check.interval.ms", "long", 300_000, "How often the broker checks for segments that retention can delete.", {
-    min: 1
+  define(
+    "log.retention.check.interval.ms",
+    "long",
+    300_000,
+    "How often the broker checks for segments that retention can delete.",
+    {
+      min: 1
+    }
+  ),
+  define("log.segment.bytes", "int", 1024 * MIB, "The default for the topic config segment.bytes.", {
+    min: MIB,
+    ...CLUSTER_WIDE
   }),
-  define("log.segment.bytes", "int", 1024 * MIB, "The default for the topic config segment.bytes.", { min: MIB, ...CLUSTER_WIDE }),
   define("log.segment.delete.delay.ms", "long", 60_000, "The default for the topic config file.delete.delay.ms.", {
     min: 0,
     ...CLUSTER_WIDE
   }),
-  define("log.roll.ms", "long", null, "The default for the topic config segment.ms. Takes precedence over log.roll.hours.", {
-    min: 1,
+  define(
+    "log.roll.ms",
+    "long",
+    null,
+    "The default for the topic config segment.ms. Takes precedence over log.roll.hours.",
+    {
+      min: 1,
+      ...CLUSTER_WIDE
+    }
+  ),
+  define("log.roll.hours", "int", 168, "The default for the topic config segment.ms, in hours.", { min: 1 }),
+  define(
+    "log.roll.jitter.ms",
+    "long",
+    null,
+    "The default for the topic config segment.jitter.ms. Takes precedence over log.roll.jitter.hours.",
+    {
+      min: 0,
+      ...CLUSTER_WIDE
+    }
+  ),
+  define("log.roll.jitter.hours", "int", 0, "The default for the topic config segment.jitter.ms, in hours.", {
+    min: 0
+  }),
+  define("log.index.size.max.bytes", "int", 10 * MIB, "The default for the topic config segment.index.bytes.", {
+    min: 4,
     ...CLUSTER_WIDE
   }),
-  define("log.roll.hours", "int", 168, "The default for the topic config segment.ms, in hours.", { min: 1 }),
-  define("log.roll.jitter.ms", "long", null, "The default for the topic config segment.jitter.ms. Takes precedence over log.roll.jitter.hours.", {
+  define("log.index.interval.bytes", "int", 4096, "The default for the topic config index.interval.bytes.", {
     min: 0,
     ...CLUSTER_WIDE
   }),
-  define("log.roll.jitter.hours", "int", 0, "The default for the topic config segment.jitter.ms, in hours.", { min: 0 }),
-  define("log.index.size.max.bytes", "int", 10 * MIB, "The default for the topic config segment.index.bytes.", { min: 4, ...CLUSTER_WIDE }),
-  define("log.index.interval.bytes", "int", 4096, "The default for the topic config index.interval.bytes.", { min: 0, ...CLUSTER_WIDE }),
   define("log.preallocate", "boolean", false, "The default for the topic config preallocate.", CLUSTER_WIDE),
-  define("log.flush.interval.messages", "long", LONG_MAX, "The default for the topic config flush.messages.", { min: 1, ...CLUSTER_WIDE }),
+  define("log.flush.interval.messages", "long", LONG_MAX, "The default for the topic config flush.messages.", {
+    min: 1,
+    ...CLUSTER_WIDE
+  }),
   define("log.flush.interval.ms", "long", null, "The default for the topic config flush.ms.", CLUSTER_WIDE),
   define("log.flush.scheduler.interval.ms", "long", LONG_MAX, KEPT),
   define("log.flush.offset.checkpoint.interval.ms", "int", 60_000, KEPT, { min: 0 }),
@@ -80,37 +124,75 @@ export const LOG_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "The memory available for the keys of one compaction pass, in bytes.",
     CLUSTER_WIDE
   ),
-  define("log.cleaner.delete.retention.ms", "long", 24 * HOUR_MS, "The default for the topic config delete.retention.ms.", {
-    min: 0,
-    ...CLUSTER_WIDE
-  }),
+  define(
+    "log.cleaner.delete.retention.ms",
+    "long",
+    24 * HOUR_MS,
+    "The default for the topic config delete.retention.ms.",
+    {
+      min: 0,
+      ...CLUSTER_WIDE
+    }
+  ),
   define("log.cleaner.min.compaction.lag.ms", "long", 0, "The default for the topic config min.compaction.lag.ms.", {
     min: 0,
     ...CLUSTER_WIDE
   }),
-  define("log.cleaner.max.compaction.lag.ms", "long", LONG_MAX, "The default for the topic config max.compaction.lag.ms.", {
-    min: 1,
-    ...CLUSTER_WIDE
-  }),
-  define("log.cleaner.min.cleanable.ratio", "double", 0.5, "The default for the topic config min.cleanable.dirty.ratio.", {
-    min: 0,
-    max: 1,
-    ...CLUSTER_WIDE
-  }),
-  define("log.message.timestamp.type", "string", "CreateTime", "The default for the topic config message.timestamp.type.", {
-    values: ["CreateTime", "LogAppendTime"],
-    ...CLUSTER_WIDE
-  }),
-  define("log.message.timestamp.before.max.ms", "long", LONG_MAX, "The default for the topic config message.timestamp.before.max.ms.", {
-    min: 0,
-    ...CLUSTER_WIDE
-  }),
-  define("log.message.timestamp.after.max.ms", "long", HOUR_MS, "The default for the topic config message.timestamp.after.max.ms.", {
-    min: 0,
-    ...CLUSTER_WIDE
-  }),
+  define(
+    "log.cleaner.max.compaction.lag.ms",
+    "long",
+    LONG_MAX,
+    "The default for the topic config max.compaction.lag.ms.",
+    {
+      min: 1,
+      ...CLUSTER_WIDE
+    }
+  ),
+  define(
+    "log.cleaner.min.cleanable.ratio",
+    "double",
+    0.5,
+    "The default for the topic config min.cleanable.dirty.ratio.",
+    {
+      min: 0,
+      max: 1,
+      ...CLUSTER_WIDE
+    }
+  ),
+  define(
+    "log.message.timestamp.type",
+    "string",
+    "CreateTime",
+    "The default for the topic config message.timestamp.type.",
+    {
+      values: ["CreateTime", "LogAppendTime"],
+      ...CLUSTER_WIDE
+    }
+  ),
+  define(
+    "log.message.timestamp.before.max.ms",
+    "long",
+    LONG_MAX,
+    "The default for the topic config message.timestamp.before.max.ms.",
+    {
+      min: 0,
+      ...CLUSTER_WIDE
+    }
+  ),
+  define(
+    "log.message.timestamp.after.max.ms",
+    "long",
+    HOUR_MS,
+    "The default for the topic config message.timestamp.after.max.ms.",
+    {
+      min: 0,
+      ...CLUSTER_WIDE
+    }
+  ),
   define("log.flush.start.offset.checkpoint.interval.ms", "int", 60_000, KEPT, { min: 0 }),
-  define("log.dir.failure.timeout.ms", "long", 30_000, `${KEPT}A node stops immediately if its disk fails.`, { min: 1 }),
+  define("log.dir.failure.timeout.ms", "long", 30_000, `${KEPT}A node stops immediately if its disk fails.`, {
+    min: 1
+  }),
   define("log.local.retention.ms", "long", -2, KEPT, { min: -2, ...CLUSTER_WIDE }),
   define("log.local.retention.bytes", "long", -2, KEPT, { min: -2, ...CLUSTER_WIDE }),
   define("message.max.bytes", "int", 1_048_588, "The default for the topic config max.message.bytes.", {

@@ -15,7 +15,8 @@ export const LOGIN_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "sasl.jaas.config",
     "password",
     null,
-    'Static PLAIN users that are not stored in the cluster, in the JAAS format that Kafka uses: ... required ' + 'user_alice="secret";',
+    "Static PLAIN users that are not stored in the cluster, in the JAAS format that Kafka uses: ... required " +
+      'user_alice="secret";',
     { mutability: "per-broker" }
   ),
   define(
@@ -28,7 +29,8 @@ export const LOGIN_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "connections.max.reauth.ms",
     "long",
     0,
-    "How long a SASL session lasts before the client must re-authenticate on the same connection. With 0, it " + "lasts as long as the connection."
+    "How long a SASL session lasts before the client must re-authenticate on the same connection. With 0, it " +
+      "lasts as long as the connection."
   ),
   define(
     "connection.failed.authentication.delay.ms",
@@ -41,7 +43,8 @@ export const LOGIN_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "sasl.oauthbearer.jwks.endpoint.url",
     "string",
     null,
-    "The https:// or file: URL of the JSON Web Key Set that verifies OAUTHBEARER tokens. If unset, OAUTHBEARER " + "is not offered."
+    "The https:// or file: URL of the JSON Web Key Set that verifies OAUTHBEARER tokens. If unset, OAUTHBEARER " +
+      "is not offered."
   ),
   define(
     "sasl.oauthbearer.jwks.endpoint.refresh.ms",
@@ -54,7 +57,8 @@ export const LOGIN_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "sasl.oauthbearer.expected.audience",
     "list",
     "",
-    "The accepted audiences. A token's aud claim must contain one of them. If the list is empty, a token must " + "have no audience."
+    "The accepted audiences. A token's aud claim must contain one of them. If the list is empty, a token must " +
+      "have no audience."
   ),
   define("sasl.oauthbearer.sub.claim.name", "string", "sub", "The token claim that holds the user name."),
   define(

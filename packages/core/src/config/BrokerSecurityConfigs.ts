@@ -19,15 +19,22 @@ export const SECURITY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "authorizer.class.name",
     "string",
     "",
-    "The authorizer. Set to standard to enforce ACLs as Kafka's StandardAuthorizer does. If empty, all clients " + "can perform all operations.",
+    "The authorizer. Set to standard to enforce ACLs as Kafka's StandardAuthorizer does. If empty, all clients " +
+      "can perform all operations.",
     { values: AUTHORIZERS }
   ),
-  define("super.users", "string", "", "The principals that can perform all operations regardless of ACLs, for example User:admin;User:other.", {
-    check: (text) =>
-      superUsersOf(text)
-        .map(principalProblem)
-        .find((problem) => problem !== undefined)
-  }),
+  define(
+    "super.users",
+    "string",
+    "",
+    "The principals that can perform all operations regardless of ACLs, for example User:admin;User:other.",
+    {
+      check: (text) =>
+        superUsersOf(text)
+          .map(principalProblem)
+          .find((problem) => problem !== undefined)
+    }
+  ),
   define(
     "allow.everyone.if.no.acl.found",
     "boolean",
@@ -38,20 +45,34 @@ export const SECURITY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "audit.log.enable",
     "boolean",
     null,
-    "Whether to log changes and denied requests, with the user who made them. If unset, audit logging is " + "enabled when an authorizer is configured."
+    "Whether to log changes and denied requests, with the user who made them. If unset, audit logging is " +
+      "enabled when an authorizer is configured."
   ),
   define(
     "delegation.token.secret.key",
     "password",
     null,
-    "The key from which delegation token secrets are derived. It must be the same on all nodes. If unset, " + "delegation tokens are disabled."
+    "The key from which delegation token secrets are derived. It must be the same on all nodes. If unset, " +
+      "delegation tokens are disabled."
   ),
-  define("delegation.token.max.lifetime.ms", "long", 7 * DAY_MS, "The maximum lifetime of a delegation token, after which it cannot be renewed.", {
-    min: 1
-  }),
-  define("delegation.token.expiry.time.ms", "long", DAY_MS, "How long a delegation token is valid before it must be renewed.", {
-    min: 1
-  }),
+  define(
+    "delegation.token.max.lifetime.ms",
+    "long",
+    7 * DAY_MS,
+    "The maximum lifetime of a delegation token, after which it cannot be renewed.",
+    {
+      min: 1
+    }
+  ),
+  define(
+    "delegation.token.expiry.time.ms",
+    "long",
+    DAY_MS,
+    "How long a delegation token is valid before it must be renewed.",
+    {
+      min: 1
+    }
+  ),
   define(
     "delegation.token.expiry.check.interval.ms",
     "long",

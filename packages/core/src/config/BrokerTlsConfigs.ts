@@ -3,7 +3,9 @@ import { type ConfigDefinition, define, listElements } from "./ConfigDefinition.
 
 const PER_BROKER = { mutability: "per-broker" } as const
 
-const DETECTED = "Accepted for compatibility with Kafka's tools. The store's format (PEM, PKCS12 or JKS) is detected from its " + "content."
+const DETECTED =
+  "Accepted for compatibility with Kafka's tools. The store's format (PEM, PKCS12 or JKS) is detected from its " +
+  "content."
 const STORE_TYPE = {
   ...PER_BROKER,
   check: (text: string) => (/^(PEM|PKCS12|JKS)$/i.test(text) ? undefined : "String must be one of: PEM, PKCS12, JKS")
@@ -13,7 +15,9 @@ const STORE_TYPE = {
 const protocolsProblem = (text: string): string | undefined => {
   const versions = listElements(text)
   const areKnown = versions.every((version) => /^(TLSv1(\.[123])?|SSLv3|SSLv2Hello)$/.test(version))
-  return versions.length === 0 || (areKnown && /TLSv1\.[23]/.test(text)) ? undefined : "Expected TLSv1.2, TLSv1.3 or both"
+  return versions.length === 0 || (areKnown && /TLSv1\.[23]/.test(text))
+    ? undefined
+    : "Expected TLSv1.2, TLSv1.3 or both"
 }
 
 export const TLS_CONFIGS: ReadonlyArray<ConfigDefinition> = [
@@ -38,24 +42,48 @@ export const TLS_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     PER_BROKER
   ),
   define("ssl.truststore.password", "password", null, "The password of a PKCS12 or JKS trust store.", PER_BROKER),
-  define("ssl.truststore.certificates", "password", null, "The trusted CA certificates as inline PEM text.", PER_BROKER),
-  define("ssl.client.auth", "string", "none", "Whether the broker requests or requires a client certificate to identify the client (mTLS).", {
-    values: ["none", "requested", "required"],
-    ...PER_BROKER
-  }),
+  define(
+    "ssl.truststore.certificates",
+    "password",
+    null,
+    "The trusted CA certificates as inline PEM text.",
+    PER_BROKER
+  ),
+  define(
+    "ssl.client.auth",
+    "string",
+    "none",
+    "Whether the broker requests or requires a client certificate to identify the client (mTLS).",
+    {
+      values: ["none", "requested", "required"],
+      ...PER_BROKER
+    }
+  ),
   define("ssl.enabled.protocols", "list", "TLSv1.2,TLSv1.3", "The enabled TLS versions.", {
     check: protocolsProblem,
     ...PER_BROKER
   }),
-  define("ssl.cipher.suites", "list", "", "The enabled cipher suites. If empty, the Node.js defaults apply.", PER_BROKER),
+  define(
+    "ssl.cipher.suites",
+    "list",
+    "",
+    "The enabled cipher suites. If empty, the Node.js defaults apply.",
+    PER_BROKER
+  ),
   define(
     "ssl.endpoint.identification.algorithm",
     "string",
     "",
-    "If set to https, a node that connects to another node verifies that the certificate matches the host name " + "or address.",
+    "If set to https, a node that connects to another node verifies that the certificate matches the host name " +
+      "or address.",
     { ...PER_BROKER, check: (text) => (/^(https)?$/i.test(text) ? undefined : "Expected https or an empty value") }
   ),
-  define("ssl.allow.dn.changes", "boolean", false, "Whether a dynamically configured key store can have a different subject than the current one."),
+  define(
+    "ssl.allow.dn.changes",
+    "boolean",
+    false,
+    "Whether a dynamically configured key store can have a different subject than the current one."
+  ),
   define(
     "ssl.allow.san.changes",
     "boolean",
@@ -66,6 +94,7 @@ export const TLS_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "ssl.principal.mapping.rules",
     "string",
     "DEFAULT",
-    "The rules that map the subject of a client certificate to a user name. For example, " + "RULE:^CN=(.*?),.*$/$1/L uses the lowercase common name. DEFAULT uses the whole subject."
+    "The rules that map the subject of a client certificate to a user name. For example, " +
+      "RULE:^CN=(.*?),.*$/$1/L uses the lowercase common name. DEFAULT uses the whole subject."
   )
 ]

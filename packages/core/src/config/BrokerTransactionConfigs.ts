@@ -26,7 +26,9 @@ export const TRANSACTION_CONFIGS: ReadonlyArray<ConfigDefinition> = [
   define("transaction.state.log.min.isr", "int", 1, "The min.insync.replicas value for __transaction_state.", {
     min: 1
   }),
-  define("transaction.state.log.segment.bytes", "int", 100 * MIB, "The segment.bytes value for __transaction_state.", { min: 1 }),
+  define("transaction.state.log.segment.bytes", "int", 100 * MIB, "The segment.bytes value for __transaction_state.", {
+    min: 1
+  }),
   define(
     "transaction.abort.timed.out.transaction.cleanup.interval.ms",
     "int",
@@ -34,14 +36,21 @@ export const TRANSACTION_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "How often the coordinator aborts transactions that have timed out.",
     { min: 1 }
   ),
-  define("transactional.id.expiration.ms", "int", 604_800_000, "How long the coordinator retains an unused transactional id.", {
-    min: 1
-  }),
+  define(
+    "transactional.id.expiration.ms",
+    "int",
+    604_800_000,
+    "How long the coordinator retains an unused transactional id.",
+    {
+      min: 1
+    }
+  ),
   define(
     "transaction.partition.verification.enable",
     "boolean",
     true,
-    "Whether the leader verifies with the coordinator that a partition is part of the transaction before it " + "accepts the first batch. Applies to producers that predate transactions v2 (KIP-890).",
+    "Whether the leader verifies with the coordinator that a partition is part of the transaction before it " +
+      "accepts the first batch. Applies to producers that predate transactions v2 (KIP-890).",
     CLUSTER_WIDE
   ),
   define(

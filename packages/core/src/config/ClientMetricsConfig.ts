@@ -23,7 +23,9 @@ export const CLIENT_METRICS_CONFIGS: ReadonlyMap<string, ConfigDefinition> = def
   define("interval.ms", "int", 300_000, `${KEPT}In Kafka, it sets how often clients push their metrics.`, {
     mutability: "cluster-wide"
   }),
-  define("match", "list", "", `${KEPT}In Kafka, it selects the clients that push metrics, as selector=pattern.`, { mutability: "cluster-wide" }),
+  define("match", "list", "", `${KEPT}In Kafka, it selects the clients that push metrics, as selector=pattern.`, {
+    mutability: "cluster-wide"
+  }),
   define("metrics", "list", "", `${KEPT}In Kafka, it lists the prefixes of the metrics to push, or * for all.`, {
     mutability: "cluster-wide"
   })

@@ -96,4 +96,6 @@ export const resolvePlaceholders = (
   return problem === undefined ? Result.succeed(resolved) : Result.fail(problem)
 }
 
-const UNDECLARED = "its provider is not declared. Set, for example, config.providers=env and " + `config.providers.env.class=${PACKAGE}EnvVarConfigProvider`
+const UNDECLARED =
+  "its provider is not declared. Set, for example, config.providers=env and " +
+  `config.providers.env.class=${PACKAGE}EnvVarConfigProvider`

@@ -15,7 +15,12 @@ const group = (name: string, fallback: number, min: number, documentation: strin
 /** All group config definitions, keyed and sorted by name. */
 export const GROUP_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
   group("consumer.heartbeat.interval.ms", 5000, 1, "The heartbeat interval for members of this consumer group."),
-  group("consumer.session.timeout.ms", 45_000, 1, "A member of this consumer group is removed if it sends no heartbeat for this long."),
+  group(
+    "consumer.session.timeout.ms",
+    45_000,
+    1,
+    "A member of this consumer group is removed if it sends no heartbeat for this long."
+  ),
   group(
     "consumer.assignment.interval.ms",
     1000,
@@ -65,7 +70,8 @@ export const groupConfigsProblem = (
   const session = inForce(overrides, broker, "session.timeout.ms")
   return heartbeat < session
     ? undefined
-    : "consumer.heartbeat.interval.ms must be less than consumer.session.timeout.ms (the effective values would " + `be ${heartbeat} and ${session}).`
+    : "consumer.heartbeat.interval.ms must be less than consumer.session.timeout.ms (the effective values would " +
+        `be ${heartbeat} and ${session}).`
 }
 
 const outOfBrokersLimits = (name: string, text: string, broker: BrokerConfig): string | undefined => {

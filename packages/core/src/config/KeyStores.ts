@@ -19,14 +19,16 @@ export const storeFormat = (bytes: Uint8Array): StoreFormat | undefined => {
 
 /** Returns a hint for converting a JKS store that holds a certificate and its key. */
 export const keysFromJava = (file: string): string =>
-  `To convert the store to PKCS12, run "keytool -importkeystore -srckeystore ${file} -destkeystore broker.p12 ` + `-deststoretype PKCS12"`
+  `To convert the store to PKCS12, run "keytool -importkeystore -srckeystore ${file} -destkeystore broker.p12 ` +
+  `-deststoretype PKCS12"`
 
 /**
  * Returns a hint for converting a PKCS12 store to PEM. `-legacy` also reads the encryption that was common before 2021.
  * The key in the new file is encrypted too.
  */
 export const keysFromPkcs12 = (file: string): string =>
-  `To convert it to PEM, run "openssl pkcs12 -legacy -in ${file} -out broker.pem" and set ssl.key.password to ` + "the password that you choose"
+  `To convert it to PEM, run "openssl pkcs12 -legacy -in ${file} -out broker.pem" and set ssl.key.password to ` +
+  "the password that you choose"
 
 /** Returns a hint for converting a store of CA certificates to PEM. */
 export const authoritiesFrom = (format: StoreFormat, file: string): string =>

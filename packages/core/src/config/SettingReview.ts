@@ -106,14 +106,17 @@ const checkedValue = (name: string, value: string): Result.Result<string, string
   const reason = definition === undefined ? undefined : invalidReason(definition, value)
   if (reason !== undefined) return Result.fail(`${reason}.`)
   if (name.endsWith("sasl.oauthbearer.jwks.endpoint.url") && !/^$|^(file:|https?:\/\/[^/@]+(\/|$))/i.test(value)) {
-    return Result.fail(`${name} must start with https://, http:// or file: and must not contain a user name or password.`)
+    return Result.fail(
+      `${name} must start with https://, http:// or file: and must not contain a user name or password.`
+    )
   }
   if (!name.endsWith("sasl.jaas.config")) return Result.succeed(value)
   const problem = Result.match(parseJaas(value), { onFailure: (why) => why, onSuccess: modulesProblem })
   return problem === undefined
     ? Result.succeed(value)
     : Result.fail(
-        `${name} cannot be used: ${problem}. Use the form ` + `org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME="PASSWORD";`
+        `${name} cannot be used: ${problem}. Use the form ` +
+          `org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME="PASSWORD";`
       )
 }
 
@@ -181,7 +184,8 @@ const checkMembership = (values: Values, { listeners, hasPeers }: ReviewedNode, 
   if (hasPeers && between?.protocol.endsWith("SSL") && !values.has("security.inter.broker.protocol")) {
     report(
       key,
-      `${key} implies TLS between nodes. Set security.inter.broker.protocol=SSL on all nodes at once, or set ` + "it to PLAINTEXT to run without TLS."
+      `${key} implies TLS between nodes. Set security.inter.broker.protocol=SSL on all nodes at once, or set ` +
+        "it to PLAINTEXT to run without TLS."
     )
   }
 }
@@ -201,7 +205,8 @@ const checkEmptyValues = (broker: BrokerConfig, listener: Listener, report: Repo
   if (clientAuthOf(broker, listener) !== "none") {
     if (listener.protocol === "SSL") reject([own(MAPPING_RULES), MAPPING_RULES], "Set it to DEFAULT")
     if (!TRUST_STORE.some((key) => view.text(key))) {
-      for (const key of TRUST_STORE) reject([own(key), key], "Provide the CA certificates that sign the client certificates")
+      for (const key of TRUST_STORE)
+        reject([own(key), key], "Provide the CA certificates that sign the client certificates")
     }
   }
   if (!listener.protocol.startsWith("SASL")) return
@@ -219,7 +224,8 @@ const checkListener = (broker: BrokerConfig, listener: Listener, report: Report)
   if (!protocol.endsWith("SSL") && (broker.text(authKey) ?? "none") !== "none") {
     report(
       authKey,
-      `${authKey} requires TLS, but the listener is ${protocol}. Change the listener to SSL or SASL_SSL, or ` + "remove the key."
+      `${authKey} requires TLS, but the listener is ${protocol}. Change the listener to SSL or SASL_SSL, or ` +
+        "remove the key."
     )
   }
   const listedIn = [mechanismsKey, "sasl.enabled.mechanisms"].find((key) => broker.staticValues.has(key))

@@ -70,7 +70,10 @@ const UNSUPPORTED: ReadonlyMap<string, readonly [reason: string, ...harmless: Re
     "zookeeper.connect",
     ["configures ZooKeeper, which this broker does not use. Remove it, and list each node with --peer"]
   ],
-  ["cordoned.log.dirs", ['is not supported. Remove it, and decommission the node with "chronik-effect cluster remove-node"']]
+  [
+    "cordoned.log.dirs",
+    ['is not supported. Remove it, and decommission the node with "chronik-effect cluster remove-node"']
+  ]
 ])
 
 const anyOf = (patterns: string): RegExp =>

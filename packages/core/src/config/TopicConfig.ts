@@ -32,7 +32,9 @@ export const MAX_MESSAGE_BYTES_LIMIT = 16 * MIB - 64 * 1024
 /** Validates `max.message.bytes` and `message.max.bytes`. */
 export const messageBytesProblem = (text: string): string | undefined =>
   BigInt(text) > BigInt(MAX_MESSAGE_BYTES_LIMIT)
-    ? "chronik-effect stores each batch as one record in its write-ahead log, so a batch can be at most " + `${MAX_MESSAGE_BYTES_LIMIT} bytes (16 MiB - 64 KiB). Choose a smaller value, or configure the producer to ` + "send smaller batches"
+    ? "chronik-effect stores each batch as one record in its write-ahead log, so a batch can be at most " +
+      `${MAX_MESSAGE_BYTES_LIMIT} bytes (16 MiB - 64 KiB). Choose a smaller value, or configure the producer to ` +
+      "send smaller batches"
     : undefined
 
 /** Validates a list of `partition:broker` pairs, or `*`. */
@@ -57,7 +59,8 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     "list",
     "delete",
     ["log.cleanup.policy"],
-    "How old records are cleaned up. delete removes whole segments that exceed the retention limits, and " + "compact keeps the latest record for each key. The two can be combined.",
+    "How old records are cleaned up. delete removes whole segments that exceed the retention limits, and " +
+      "compact keeps the latest record for each key. The two can be combined.",
     { values: ["compact", "delete"] }
   ),
   topic(
@@ -80,7 +83,8 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     "long",
     24 * HOUR_MS,
     ["log.cleaner.delete.retention.ms"],
-    "How long compaction retains tombstones, so that a consumer that reads from the beginning still sees the " + "deletion.",
+    "How long compaction retains tombstones, so that a consumer that reads from the beginning still sees the " +
+      "deletion.",
     { min: 0 }
   ),
   topic(
@@ -163,7 +167,8 @@ const SEGMENTS: ReadonlyArray<ConfigDefinition> = [
     "boolean",
     false,
     ["log.preallocate"],
-    "Accepted for compatibility with Kafka's tools. The write-ahead log is always preallocated, and segment " + "files never are."
+    "Accepted for compatibility with Kafka's tools. The write-ahead log is always preallocated, and segment " +
+      "files never are."
   ),
   topic(
     "flush.messages",
@@ -197,7 +202,8 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "string",
     "CreateTime",
     ["log.message.timestamp.type"],
-    "Whether a record's timestamp is set by the producer (CreateTime) or by the broker when it appends the " + "record (LogAppendTime).",
+    "Whether a record's timestamp is set by the producer (CreateTime) or by the broker when it appends the " +
+      "record (LogAppendTime).",
     { values: ["CreateTime", "LogAppendTime"] }
   ),
   topic(
@@ -272,7 +278,8 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "boolean",
     false,
     ["unclean.leader.election.enable"],
-    `${ALONE}Whether a replica that may be missing acknowledged records can become leader if no other replica ` + "is available. This can lose data."
+    `${ALONE}Whether a replica that may be missing acknowledged records can become leader if no other replica ` +
+      "is available. This can lose data."
   ),
   topic(
     "leader.replication.throttled.replicas",

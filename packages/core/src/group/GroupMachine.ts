@@ -382,7 +382,10 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     }
     if (group.state !== "Empty" || group.persisted || group.pendingJoins.size > 0 || !offsets.isEmpty) return
     for (const memberId of [...group.sessions.keys()]) endSession(this.#context, group, memberId)
-    assert(group.joinTimer === undefined && group.syncTimer === undefined, "an empty group must have no join or sync timer")
+    assert(
+      group.joinTimer === undefined && group.syncTimer === undefined,
+      "an empty group must have no join or sync timer"
+    )
     this.#groups.delete(groupId)
   }
 }

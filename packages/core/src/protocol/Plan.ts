@@ -96,7 +96,10 @@ const resolveStruct = (fields: Fields, version: number, flexible: boolean, path:
   const resolved = Object.entries(fields).map(([name, field]): PlanField => {
     const compact = flexible && !field.classicLengths
     const fieldPath = `${path}.${name}`
-    assert(/^[a-z][A-Za-z0-9]*$/.test(name), `${fieldPath} must be a plain camelCase name, because it is used in generated code`)
+    assert(
+      /^[a-z][A-Za-z0-9]*$/.test(name),
+      `${fieldPath} must be a plain camelCase name, because it is used in generated code`
+    )
     const tagged = flexible && includes(field.tagged, version)
     const nullable = includes(field.nullable, version)
     return {

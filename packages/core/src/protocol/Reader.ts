@@ -316,7 +316,9 @@ export class Reader {
   }
 
   private short(wanted: number): never {
-    throw new ProtocolError(`expected ${wanted} bytes at position ${this.pos}, but the message has only ${this.end - this.pos} left`)
+    throw new ProtocolError(
+      `expected ${wanted} bytes at position ${this.pos}, but the message has only ${this.end - this.pos} left`
+    )
   }
 
   private missing(what: string): never {

@@ -111,7 +111,10 @@ export class BatchBuilder {
 
   /** Starts a record and returns the position at which the caller must write its `contentBytes`. */
   private begin(offsetDelta: number, timestamp: number, contentBytes: number): number {
-    assert(offsetDelta > this.lastOffsetDelta && offsetDelta <= 0x7fff_ffff, "record offsets must increase within a batch")
+    assert(
+      offsetDelta > this.lastOffsetDelta && offsetDelta <= 0x7fff_ffff,
+      "record offsets must increase within a batch"
+    )
     this.baseTimestamp ??= timestamp
     const timestampDelta = timestamp - this.baseTimestamp
     const length = 1 + varlongSize(timestampDelta) + varintSize(offsetDelta) + contentBytes
@@ -146,7 +149,10 @@ export class BatchBuilder {
   private writeHeader(batch: Uint8Array, codec: number, options: BatchOptions): void {
     const baseOffset = options.baseOffset ?? 0
     const lastOffsetDelta = options.lastOffset === undefined ? this.lastOffsetDelta : options.lastOffset - baseOffset
-    assert(lastOffsetDelta >= this.lastOffsetDelta && lastOffsetDelta >= 0, "a batch must end at or after its last record")
+    assert(
+      lastOffsetDelta >= this.lastOffsetDelta && lastOffsetDelta >= 0,
+      "a batch must end at or after its last record"
+    )
     assert(options.control !== true || codec === RecordBatch.Codec.NONE, "a control batch must not be compressed")
     const attributes =
       codec |

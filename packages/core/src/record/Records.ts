@@ -18,7 +18,6 @@ import { readVarint, readVarlong, type VarintCursor } from "../base/Varint.ts"
 import { CompressionFault, type Decompressor } from "./Compression.ts"
 import * as RecordBatch from "./RecordBatch.ts"
 
-const VARINT_SHIFT_MAX = 28
 const BYTE_ORDER_MARK_START = 0xef
 
 export interface RecordHeader {
@@ -91,7 +90,8 @@ export class RecordReader {
     const { cursor } = this
     const index = this.index + 1
     if (index >= this.count) {
-      if (cursor.pos !== cursor.end) this.fail(`there are extra bytes after the ${this.count} records that the header declares`)
+      if (cursor.pos !== cursor.end)
+        this.fail(`there are extra bytes after the ${this.count} records that the header declares`)
       return false
     }
     const start = cursor.pos
@@ -191,28 +191,6 @@ export class RecordReader {
     this.problem = problem
     return false
   }
-}
-
-/**
- * Whether `count` records, by their lengths alone, fill `bytes[start, end)` exactly. One varint a record is read, where the
- * CRC reads every byte and `RecordReader` every field: cheap enough for every batch.
- */
-export function recordsFill(bytes: Uint8Array, start: number, end: number, count: number): boolean {
-  let at = start
-  for (let i = 0; i < count; i++) {
-    let byte = bytes[at++]!
-    let zigzag = byte & 0x7f
-    for (let shift = 7; byte > 0x7f; shift += 7) {
-      if (shift > VARINT_SHIFT_MAX) return false
-      byte = bytes[at++]!
-      zigzag |= (byte & 0x7f) << shift
-    }
-    // An odd one is negative. Behind `end` anything may have been read, so that is looked at after each record.
-    if ((zigzag & 1) !== 0) return false
-    at += zigzag >>> 1
-    if (at > end) return false
-  }
-  return at === end
 }
 
 /**

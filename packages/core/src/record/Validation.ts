@@ -24,10 +24,10 @@
  */
 import { readInt8, readInt32 } from "../base/Bytes.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import { CompressionFault, type Decompressor } from "./Compression.ts"
+import type { CompressionFault, Decompressor } from "./Compression.ts"
 import * as RecordBatch from "./RecordBatch.ts"
 import { explainRecords } from "./RecordProblems.ts"
-import { RecordScan } from "./RecordScan.ts"
+import type { RecordScan } from "./RecordScan.ts"
 
 export interface BatchRules {
   /** The version of the Produce request. */
@@ -74,36 +74,6 @@ const CORRUPT = -1
 
 export function makeRejection(): Rejection {
   return { message: "", recordErrors: [] }
-}
-
-/** Of `validateProduceBatch`, which never suspends. */
-const scan = new RecordScan()
-
-/** Validates the records field `bytes[start, end)` of a Produce request by all rules. */
-export function validateProduceBatch(
-  bytes: Uint8Array,
-  start: number,
-  end: number,
-  rules: BatchRules & Unfolding,
-  rejection?: Rejection
-): ErrorCode {
-  const header = validateHeader(bytes, start, end, rules, rejection)
-  if (header !== ErrorCode.NONE) return header
-  const recordsEnd = start + RecordBatch.sizeInBytes(bytes, start)
-  const codec = RecordBatch.codecId(bytes, start) as RecordBatch.Codec
-  let content = ErrorCode.NONE as ErrorCode
-  if (codec === RecordBatch.Codec.NONE) {
-    const recordsStart = start + RecordBatch.RECORDS_AT
-    content = validateRecords(bytes, start, bytes, recordsStart, recordsEnd, rules, scan, rejection)
-  } else {
-    const compressed = bytes.subarray(start + RecordBatch.RECORDS_AT, recordsEnd)
-    const records = rules.decompress(codec, compressed, rules.decompressedBytesMax)
-    content =
-      records instanceof CompressionFault
-        ? rejectFault(records, rejection)
-        : validateRecords(bytes, start, records, 0, records.length, rules, scan, rejection)
-  }
-  return content === ErrorCode.NONE ? validatePlace(bytes, start, rules, rejection) : content
 }
 
 /** Runs all checks that do not need the records. */
@@ -207,7 +177,11 @@ function validateShape(
   if (size === CORRUPT)
     return reject(rejection, ErrorCode.CORRUPT_MESSAGE, "The records have an invalid length or magic byte.")
   if (size === INCOMPLETE) {
-    return reject(rejection, ErrorCode.INVALID_RECORD, "A produce request must have one complete record batch per partition.")
+    return reject(
+      rejection,
+      ErrorCode.INVALID_RECORD,
+      "A produce request must have one complete record batch per partition."
+    )
   }
   if (RecordBatch.magic(bytes, start) !== RecordBatch.MAGIC) {
     return reject(rejection, ErrorCode.INVALID_RECORD, "Only record batches with magic 2 are accepted.")
@@ -219,13 +193,18 @@ function validateShape(
       return reject(
         rejection,
         ErrorCode.UNSUPPORTED_COMPRESSION_TYPE,
-        `Produce requests of version ${apiVersion} cannot use zstd; it requires version ` + `${ZSTD_PRODUCE_VERSION_MIN}.`
+        `Produce requests of version ${apiVersion} cannot use zstd; it requires version ` +
+          `${ZSTD_PRODUCE_VERSION_MIN}.`
       )
     }
   }
   const following = batchSizeAt(bytes, start + size, end)
   if (following === CORRUPT) {
-    return reject(rejection, ErrorCode.CORRUPT_MESSAGE, "The record batch is followed by bytes that are not a valid batch.")
+    return reject(
+      rejection,
+      ErrorCode.CORRUPT_MESSAGE,
+      "The record batch is followed by bytes that are not a valid batch."
+    )
   }
   if (following !== INCOMPLETE) {
     return reject(

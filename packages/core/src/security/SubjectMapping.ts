@@ -21,7 +21,8 @@ export const subjectMapping = (text: string): Result.Result<SubjectMapping, stri
     const match = RULE.exec(text)
     if (match === null) {
       return Result.fail(
-        `ssl.principal.mapping.rules has an invalid rule at "${text.slice(pos)}". Use RULE:pattern/name/ or ` + "DEFAULT."
+        `ssl.principal.mapping.rules has an invalid rule at "${text.slice(pos)}". Use RULE:pattern/name/ or ` +
+          "DEFAULT."
       )
     }
     const [, whole, pattern = "", name = "", letters = ""] = match

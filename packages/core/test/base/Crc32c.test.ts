@@ -59,9 +59,9 @@ describe("against the definition", () => {
   })
 
   it("refuses a range outside the bytes", () => {
-    expect(() => crc32c(region, 0, region.length + 1)).toThrow("inside")
-    expect(() => crc32c(region, -1, 1)).toThrow("inside")
-    expect(() => crc32c(region, 2, 1)).toThrow("inside")
+    expect(() => crc32c(region, 0, region.length + 1)).toThrow("within the bounds")
+    expect(() => crc32c(region, -1, 1)).toThrow("within the bounds")
+    expect(() => crc32c(region, 2, 1)).toThrow("within the bounds")
   })
 })
 

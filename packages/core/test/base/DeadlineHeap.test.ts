@@ -76,7 +76,7 @@ describe("DeadlineHeap", () => {
     const other = new DeadlineHeap<string>()
     const handle = one.add(1, "a")
     other.add(1, "b")
-    expect(() => other.remove(handle)).toThrow("belongs")
+    expect(() => other.remove(handle)).toThrow("must belong to this heap")
     expect(() => one.add(Number.NaN, "c")).toThrow("number")
     expect(one.popExpired(0)).toBeUndefined()
     expect(one.popExpired(1)).toBe("a")

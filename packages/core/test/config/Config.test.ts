@@ -111,7 +111,7 @@ describe("topic configs", () => {
     expect(problem(["max.message.bytes", String(MAX_MESSAGE_BYTES_LIMIT)])).toBe(undefined)
     const reason = problem(["max.message.bytes", String(MAX_MESSAGE_BYTES_LIMIT + 1)])
     expect(reason).toContain(`at most ${MAX_MESSAGE_BYTES_LIMIT} bytes`)
-    expect(reason).toContain("choose a smaller value")
+    expect(reason).toContain("Choose a smaller value")
     expect(Result.isFailure(makeBrokerConfig("standalone", [["message.max.bytes", "20000000"]]))).toBe(true)
   })
 
@@ -174,7 +174,7 @@ describe("broker configs", () => {
     ])
     expect(Result.isFailure(made) && made.failure.map((sentence) => sentence.split(":")[0])).toEqual([
       "Invalid value 0 for configuration num.partitions",
-      "no.such.key is not a broker config that chronik-effect knows"
+      "no.such.key is not a known broker config. Check the spelling or remove it."
     ])
   })
 

@@ -123,7 +123,7 @@ describe("ByteWait", () => {
 
   it("refuses to wait for nothing, and bytes that go", () => {
     const place = new ReadableBytes()
-    expect(() => parked([place], 0, [])).toThrow("who misses nothing")
-    expect(() => place.arrived(-1)).toThrow("only arrive")
+    expect(() => parked([place], 0, [])).toThrow("must be missing at least one byte")
+    expect(() => place.arrived(-1)).toThrow("must not be negative")
   })
 })

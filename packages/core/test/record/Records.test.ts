@@ -61,7 +61,7 @@ describe("building and reading", () => {
     const builder = new BatchBuilder()
     builder.appendAt(2, { value: Uint8Array.of(1) })
     builder.appendAt(7, { value: Uint8Array.of(2) })
-    expect(() => builder.appendAt(7, {})).toThrow("rise")
+    expect(() => builder.appendAt(7, {})).toThrow("must increase")
     const batch = builder.finish({ baseOffset: 100, lastOffset: 109 })
     expect(RecordBatch.recordsCount(batch, 0)).toBe(2)
     expect(RecordBatch.lastOffset(batch, 0)).toBe(109)
@@ -108,7 +108,7 @@ describe("broken records", () => {
   it("cut off anywhere, or with a byte too many, are malformed", () => {
     expect(readerOver(2, body).reader.malformed).toBe(false)
     for (let end = 0; end < body.length; end++) expect(readerOver(2, body.subarray(0, end)).reader.malformed).toBe(true)
-    expect(readerOver(2, concatBytes([body, Uint8Array.of(0)])).reader.problem).toContain("bytes remain")
+    expect(readerOver(2, concatBytes([body, Uint8Array.of(0)])).reader.problem).toContain("extra bytes")
   })
 
   it("of another number than announced are malformed", () => {

@@ -2,14 +2,25 @@ import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { concatBytes, utf8Bytes, writeInt32, writeInt64 } from "../../src/base/Bytes.ts"
 import { ErrorCode, errorName } from "../../src/model/ErrorCode.ts"
+import { acceptRecords } from "../../src/record/Acceptance.ts"
 import { BatchBuilder, buildBatch, type RecordInput } from "../../src/record/BatchBuilder.ts"
+import { CompressionFault } from "../../src/record/Compression.ts"
 import { buildMarkerBatch } from "../../src/record/ControlRecord.ts"
 import * as RecordBatch from "../../src/record/RecordBatch.ts"
 import { RECORD_ERRORS_MAX } from "../../src/record/RecordProblems.ts"
-import { type BatchRules, makeRejection, type Unfolding, validateProduceBatch } from "../../src/record/Validation.ts"
+import {
+  type BatchRules,
+  makeRejection,
+  type Rejection,
+  rejectFault,
+  type Unfolding,
+  validateHeader,
+  validatePlace
+} from "../../src/record/Validation.ts"
 import { compress, NOW, recordInput, rules } from "./batches.ts"
 
 const { Codec } = RecordBatch
+const AS_PRODUCED = { codec: undefined, level: undefined }
 
 const record = (key: string | null, timestamp = NOW): RecordInput => ({
   key: key === null ? null : utf8Bytes(key),
@@ -42,9 +53,19 @@ const withCount = (batch: Uint8Array, count: number, lastOffsetDelta: number) =>
 const withLength = (batch: Uint8Array, length: number) =>
   damaged(batch, (bytes) => writeInt32(bytes, RecordBatch.BATCH_LENGTH_AT, length))
 
+/** Runs the checks that the Produce handler runs, on a copy because `acceptRecords` corrects the header in place. */
+const validate = (bytes: Uint8Array, all: BatchRules & Unfolding, rejection: Rejection): ErrorCode => {
+  const header = validateHeader(bytes, 0, bytes.length, all, rejection)
+  if (header !== ErrorCode.NONE) return header
+  const batch = bytes.slice(0, RecordBatch.sizeInBytes(bytes, 0))
+  const stored = acceptRecords(batch, all, AS_PRODUCED, { ...all, compress }, rejection)
+  if (stored instanceof CompressionFault) return rejectFault(stored, rejection)
+  return stored instanceof Uint8Array ? validatePlace(batch, 0, all, rejection) : stored
+}
+
 const check = (bytes: Uint8Array, changes: Partial<BatchRules & Unfolding> = {}) => {
   const rejection = makeRejection()
-  const code = validateProduceBatch(bytes, 0, bytes.length, { ...rules, ...changes }, rejection)
+  const code = validate(bytes, { ...rules, ...changes }, rejection)
   expect(code === ErrorCode.NONE, rejection.message).toBe(rejection.message === "")
   return { code: errorName(code), message: rejection.message, recordErrors: rejection.recordErrors }
 }
@@ -299,8 +320,10 @@ describe("any bytes", () => {
 
   it("the batch's place in a larger array does not matter", () => {
     const around = concatBytes([new Uint8Array(13).fill(0xee), good, new Uint8Array(100).fill(0xee)])
-    expect(validateProduceBatch(around, 13, 13 + good.length, rules)).toBe(ErrorCode.NONE)
-    expect(validateProduceBatch(around, 13, 12 + good.length, rules)).toBe(ErrorCode.INVALID_RECORD)
-    expect(validateProduceBatch(around, 12, 12 + good.length, rules)).not.toBe(ErrorCode.NONE)
+    expect(validateHeader(around, 13, 13 + good.length, rules)).toBe(ErrorCode.NONE)
+    const view = around.subarray(13, 13 + good.length)
+    expect(acceptRecords(view, rules, AS_PRODUCED, { ...rules, compress }, makeRejection())).toBe(view)
+    expect(validateHeader(around, 13, 12 + good.length, rules)).toBe(ErrorCode.INVALID_RECORD)
+    expect(validateHeader(around, 12, 12 + good.length, rules)).not.toBe(ErrorCode.NONE)
   })
 })

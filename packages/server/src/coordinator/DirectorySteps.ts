@@ -11,27 +11,27 @@ import { relocate } from "./GroupRelocation.ts"
 export const DIRECTORY_STEPS: ReadonlyArray<MigrationStep<MetadataStore | Partitions>> = [
   {
     from: 2,
-    what: "consumer groups are copied to the partitions where Kafka's tools look for them",
+    what: "copying consumer groups to the partitions where Kafka's tools expect them",
     run: relocate((relocation) => relocation.copies())
   },
   {
     from: 3,
-    what: "consumer groups are removed from their former partitions",
+    what: "removing consumer groups from their old partitions",
     run: relocate((relocation) => relocation.endings())
   },
   {
     from: 4,
-    what: "from now on it may hold transactions, which older versions would forget",
+    what: "it can now contain transactions, which older versions would lose",
     run: Effect.void
   },
   {
     from: 5,
-    what: "from now on large batches are written to their files only, where older versions would not look for them",
+    what: "large batches are now written directly to segment files, where older versions would not find them",
     run: Effect.void
   },
   {
     from: 6,
-    what: "from now on it may hold damaged replicas and conflicting records, which older versions would not report",
+    what: "it can now contain damaged replicas and conflicting records, which older versions would not report",
     run: Effect.void
   }
 ]

@@ -53,6 +53,7 @@ export class TransactionCoordinator extends Context.Service<
      * undefined.
      */
     readonly ending: (transactionalId: string) => Effect.Effect<void> | undefined
+    /** Sends a command and completes when its decision is committed. Errors such as NOT_COORDINATOR are in the result. */
     readonly ask: (
       command: TransactionCommand & { readonly transactionalId: string }
     ) => Effect.Effect<TransactionResult>

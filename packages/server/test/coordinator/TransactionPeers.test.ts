@@ -97,7 +97,9 @@ it("an answer that dies is a refusal", () =>
 it("a node that stops leaves no answer behind", async () => {
   const fibers = Context.get(Context.empty(), Fibers)
   const answers = () =>
-    fibers.look({ limit: 100, search: "answer to node" }).fibers.filter(({ status }) => status === "waiting").length
+    fibers
+      .look({ limit: 100, search: "transaction request from node" })
+      .fibers.filter(({ status }) => status === "waiting").length
   const scope = Scope.makeUnsafe()
   const services = await Effect.runPromise(Layer.build(layer).pipe(Scope.provide(scope)))
   const peers = Context.get(services as Context.Context<never>, TransactionPeers)

@@ -1,15 +1,17 @@
 import { deflateRawSync, gzipSync, zstdCompressSync } from "node:zlib"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { CODEC_NAMES, Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
-import { validateProduceBatch } from "@chronik-effect/core/record/Validation.ts"
 import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import clientBatches from "../../../core/test/record/client-batches.json" with { type: "json" }
+import { acceptBatch } from "../../src/handlers/IncomingBatch.ts"
 import { compress, decompress } from "../../src/io/Compression.ts"
 
 const BYTES_MAX = 64 * 1024 * 1024
@@ -175,18 +177,14 @@ describe("batches of real clients", () => {
     for (const record of records ?? []) {
       expect(record.headers.map((header) => [header.key, text(header.value)])).toEqual(headers)
     }
-    const rules = {
-      apiVersion: 9,
-      maxMessageBytes: 1_048_588,
-      now: RecordBatch.maxTimestamp(bytes, 0),
-      timestampType: "CreateTime",
-      timestampBeforeMaxMs: 60_000,
-      timestampAfterMaxMs: 0,
-      compacted: true,
-      decompress,
-      decompressedBytesMax: BYTES_MAX
-    } as const
-    expect(validateProduceBatch(bytes, 0, bytes.length, rules)).toBe(0)
+    const configs = new Map([
+      ["cleanup.policy", "compact"],
+      ["message.timestamp.before.max.ms", "60000"],
+      ["message.timestamp.after.max.ms", "0"]
+    ])
+    const settings = topicSettings({ configs }, defaultBrokerConfig())
+    const budget = { hereBytes: BYTES_MAX, bytes: BYTES_MAX }
+    expect(acceptBatch(bytes, settings, 9, RecordBatch.maxTimestamp(bytes, 0), null, budget)).toBe(bytes)
   })
 })
 

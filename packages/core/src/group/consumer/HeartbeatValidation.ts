@@ -71,7 +71,10 @@ const excessOf = (command: ConsumerHeartbeatCommand): string | undefined => {
     return `SubscribedTopicNames can have up to ${SUBSCRIBED_TOPICS_MAX} names; a regular expression has no such limit.`
   }
   if (names.reduce((sum, name) => sum + name.length, 0) > SUBSCRIBED_CHARACTERS_MAX) {
-    return `SubscribedTopicNames can have up to ${SUBSCRIBED_CHARACTERS_MAX} characters in total; use a regular ` + "expression instead."
+    return (
+      `SubscribedTopicNames can have up to ${SUBSCRIBED_CHARACTERS_MAX} characters in total; use a regular ` +
+      "expression instead."
+    )
   }
   if (names.some((name) => name.length > TOPIC_NAME_LENGTH_MAX)) {
     return `SubscribedTopicNames contains a name longer than ${TOPIC_NAME_LENGTH_MAX} characters, the maximum for a topic.`
