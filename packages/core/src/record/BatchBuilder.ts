@@ -103,7 +103,7 @@ export class BatchBuilder {
     assert(pos === this.pos, "a record's size must match its length field")
   }
 
-  /** Appends a record of another batch with the next offset, without decoding it. `content` is from `RecordReader.content`. */
+  /** Appends a record from another batch with the next offset, still encoded as `RecordReader.content` returns it. */
   appendEncoded(timestamp: number, content: Uint8Array): void {
     const pos = this.begin(this.lastOffsetDelta + 1, timestamp, content.length)
     this.bytes.set(content, pos)

@@ -53,7 +53,7 @@ export class TransactionCoordinator extends Context.Service<
      * undefined.
      */
     readonly ending: (transactionalId: string) => Effect.Effect<void> | undefined
-    /** Sends a command and completes when its decision is committed. Errors such as NOT_COORDINATOR are in the result. */
+    /** Sends a command and waits for its commit. Errors such as NOT_COORDINATOR are returned in the result. */
     readonly ask: (
       command: TransactionCommand & { readonly transactionalId: string }
     ) => Effect.Effect<TransactionResult>

@@ -6,11 +6,13 @@
  * 2. Each unassigned partition goes to the subscriber with the fewest partitions. Topics with few subscribers go first.
  * 3. While an owner of a topic has at least two partitions more than another subscriber, one partition moves.
  *
- * Step 2 starts with the topics that have the fewest options. Step 3 terminates because each move reduces the sum of
- * the squared loads. Afterwards, no owner of a topic has two partitions more than any subscriber of that topic, which
- * is a perfect balance if all subscriptions are equal. Members above the fair share give up partitions first, since
- * they must do so anyway; with equal subscriptions, no partition moves unnecessarily. Topics take turns moving one
- * partition each, so that a new member gets partitions from every topic.
+ * Step 2 uses this order because such topics are the hardest to place.
+ *
+ * Step 3 terminates because each move reduces the sum of the squared loads. Afterwards, no owner of a topic has two
+ * partitions more than any subscriber of that topic, which is a perfect balance if all subscriptions are equal. Members
+ * above the fair share give up partitions first, since they must do so anyway; with equal subscriptions, no partition
+ * moves unnecessarily. Topics take turns moving one partition each, so that a new member gets partitions from every
+ * topic.
  *
  * Ties go to the first member in sort order. With equal subscriptions, the work is proportional to the sum of
  * partitions and members, not their product: donors are searched only among a topic's owners, and `Subscribers`

@@ -2,10 +2,9 @@
  * The state of one classic group, and its individual state changes.
  *
  * ```
- * Empty ──join──▶ PreparingRebalance ──all joined, or timeout─────▶ CompletingRebalance ──assignment committed──▶
- * Stable
- *   ▲                  │      ▲                                            │                                      │
- *   └──none joined─────┘      └───────────── join, leave, expiry ──────────┴──────────────────────────────────────┘
+ * Empty ──join──▶ PreparingRebalance ──all joined, or timeout──▶ CompletingRebalance ──assignment committed──▶ Stable
+ *   ▲                  │      ▲                                         │                                      │
+ *   └──none joined─────┘      └──────────── join, leave, expiry ────────┴──────────────────────────────────────┘
  * ```
  * A group that is not in the group table is Dead; no object represents that state.
  *
