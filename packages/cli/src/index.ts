@@ -1,5 +1,5 @@
 /**
- * `chronik-effect`: the broker as a layer, for programs that are built on Effect.
+ * `chronik-effect`: the broker as a layer, for programs that use Effect.
  *
  * ```ts
  * import * as Chronik from "chronik-effect"
@@ -9,9 +9,9 @@
  * })
  * program.pipe(Effect.provide(Chronik.layer({ dataDir: "data" })), Effect.runPromise)
  * ```
- * The caller's copy of `effect` and the one inside the broker never meet: only promises and plain data pass between
- * them. So it does not matter that they are two copies, or of two versions. That is why this module is the one that imports
- * `effect` from the outside, as an optional peer, and why it deliberately offers none of the broker's inner layers.
+ * The broker has its own copy of `effect`. Only promises and plain data pass between that copy and the caller's, so
+ * their versions may differ. For this reason, this module imports the caller's `effect` as an optional peer dependency,
+ * and deliberately exposes none of the broker's internal layers.
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -20,39 +20,42 @@ import { type BrokerOptions, type Broker as RunningBroker, startBroker } from ".
 
 export type { BrokerOptions } from "./testing.ts"
 
-/** A broker that serves. */
+/** A running broker. */
 export interface Broker {
   readonly host: string
   readonly port: number
-  /** `host:port`, as clients take it. */
+  /** The bootstrap address for Kafka clients, as `host:port`. */
   readonly bootstrap: string
-  /** Never succeeds; fails when the broker had to stop by itself, as it does after a failed write. */
+  /** Fails if the broker stops on its own, for example after a failed disk write. Never succeeds. */
   readonly failure: Effect.Effect<never, BrokerFailed>
 }
 
 export const Broker: Context.Service<Broker, Broker> = Context.Service<Broker>("chronik-effect/Broker")
 
-/** The broker did not start. The message says what is wrong and what to do. */
+/** The broker failed to start. The message says what is wrong and what to do. */
 export class BrokerNotStarted extends Error {
   readonly _tag = "BrokerNotStarted" as const
   override readonly name = "BrokerNotStarted"
 }
 
-/** A broker that served has failed and is closed. */
+/** A running broker has failed and is closed. */
 export class BrokerFailed extends Error {
   readonly _tag = "BrokerFailed" as const
   override readonly name = "BrokerFailed"
 }
 
-/** Options of a broker that keeps its data. */
+/** Options for a broker that stores its data on disk. */
 export interface DurableOptions extends BrokerOptions {
   readonly dataDir: string
 }
 
-/** A broker that keeps its data in `dataDir`. It serves when the layer is built, and stops in order when its scope closes. */
+/**
+ * Runs a broker that stores its data in `dataDir`. The broker accepts clients once the layer is built, and stops
+ * gracefully when the scope closes.
+ */
 export const layer = (options: DurableOptions): Layer.Layer<Broker, BrokerNotStarted> => make(options)
 
-/** A broker in memory, on a free port unless one is given; with the scope everything is gone. */
+/** Runs an in-memory broker, on a free port unless `port` is set. Its data is discarded when the scope closes. */
 export const layerMemory = (
   options: Omit<BrokerOptions, "dataDir" | "durability"> = {}
 ): Layer.Layer<Broker, BrokerNotStarted> => make(options)

@@ -6,10 +6,10 @@
  * await using broker = await startBroker({ partitions: 3 })
  * const kafka = new Kafka({ brokers: [broker.bootstrap] })
  * ```
- * It serves when the promise resolves, keeps its data in memory unless a directory is given, logs nothing unless asked to,
- * and leaves nothing behind when closed. Any number may run at once; each has a port of its own.
+ * The broker accepts clients once the promise resolves. By default it keeps its data in memory, logs nothing, and
+ * leaves nothing behind when it is closed. Any number of brokers can run at once, each on its own port.
  *
- * Plain promises and no type of Effect: a caller needs to know nothing about it.
+ * The API uses plain promises and no Effect types, so callers need not know Effect.
  */
 import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
 import { type Durability, defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
@@ -18,40 +18,49 @@ import { explainStart } from "./commands/Explain.ts"
 import { applyBrokerSetting } from "./settings/BrokerSettings.ts"
 
 export interface BrokerOptions {
-  /** Partitions of a topic that is created without a count (Kafka's `num.partitions`). Default 1. */
+  /** The default number of partitions for a new topic (Kafka's `num.partitions`). Default: 1. */
   readonly partitions?: number
-  /** Default 0: any free port. */
+  /** The port for Kafka clients. Default: 0, which picks a free port. */
   readonly port?: number
-  /** A port for `chronik-effect/admin` on 127.0.0.1: 0 is any free one. Default: none. */
+  /** The port for `chronik-effect/admin` on 127.0.0.1; 0 picks a free port. Default: no admin port. */
   readonly adminPort?: number
-  /** Address to listen on. Default 127.0.0.1. */
+  /** The address to listen on. Default: 127.0.0.1. */
   readonly host?: string
-  /** Broker configs by Kafka's names: `{ "log.retention.ms": 1000, "auto.create.topics.enable": false }`. */
+  /** Broker configs with Kafka's names, such as `{ "log.retention.ms": 1000, "auto.create.topics.enable": false }`. */
   readonly config?: Readonly<Record<string, string | number | boolean>>
-  /** Passwords by user name: whoever connects has to log in, by PLAIN or SCRAM. `listeners` in `config` may say where. */
+  /**
+   * Passwords by user name. Clients must then authenticate with SASL PLAIN or SCRAM. If `config` sets `listeners`, only
+   * its SASL listeners require that.
+   */
   readonly users?: Readonly<Record<string, string>>
-  /** Keeps the data here and waits for the disk before it acknowledges. Default: memory. */
+  /** The data directory. Writes are acknowledged after fsync. Default: data is kept in memory. */
   readonly dataDir?: string
-  /** `unsafe-no-fsync` writes to `dataDir` without waiting for the disk. Default `durable` with a directory. */
+  /** `unsafe-no-fsync` writes to `dataDir` without waiting for fsync. Default with `dataDir`: `durable`. */
   readonly durability?: "durable" | "unsafe-no-fsync"
-  /** What is logged on stderr. Default "none". */
+  /** The level of the log on stderr. Default: "none". */
   readonly logLevel?: "trace" | "debug" | "info" | "warn" | "error" | "fatal" | "none"
 }
 
 export interface Broker extends AsyncDisposable {
   readonly host: string
   readonly port: number
-  /** `host:port`, as clients take it. */
+  /** The bootstrap address for Kafka clients, as `host:port`. */
   readonly bootstrap: string
-  /** One, unless `config` names several by Kafka's `listeners`; the first is the one above. */
+  /**
+   * The broker's listeners: one, unless `config` sets Kafka's `listeners`. `host`, `port` and `bootstrap` describe the
+   * first.
+   */
   readonly listeners: ReadonlyArray<{ readonly name: string; readonly bootstrap: string }>
-  /** Where `chronik-effect/admin` connects: `host:port`; only with `adminPort`. */
+  /** The address for `chronik-effect/admin`, as `host:port`. Undefined unless `adminPort` is set. */
   readonly admin: string | undefined
-  /** Milliseconds from the call until the broker served. */
+  /** The startup time in milliseconds, from the call until the broker accepted clients. */
   readonly readyMs: number
-  /** Resolves with the reason when the broker fails while it serves, as after a failed write; a stop in order leaves it open. */
+  /**
+   * Resolves with the reason if the running broker fails, for example after a failed disk write. Stays pending after a
+   * graceful stop.
+   */
   readonly failed: Promise<string>
-  /** Stops the broker; its connections are closed and its memory is free. The same promise when called again. */
+  /** Stops the broker, closes its connections and frees its memory. Repeated calls return the same promise. */
   readonly close: () => Promise<void>
 }
 
@@ -78,7 +87,7 @@ export async function startBroker(options: BrokerOptions = {}): Promise<Broker> 
     admin: node.report.admin === undefined ? undefined : `${node.report.admin.host}:${node.report.admin.port}`,
     readyMs: node.report.readyMs,
     failed: new Promise((fail) => {
-      // What watches for failures ends with the node, which is none.
+      // The failure watcher also ends when the node is closed, and that is not a failure.
       void node.failed.then((reason) => closing || fail(reason))
     }),
     close,

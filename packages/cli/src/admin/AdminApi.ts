@@ -1,16 +1,16 @@
 /**
- * Everything that a program can ask a node for, as types of their own: who uses them needs no other package.
+ * The types of the admin API. They are self-contained, so that a program that uses them needs no other package.
  *
- * They say the same as the contract (`core/admin`); a test compares the two.
+ * They mirror the RPC schemas in `core/admin`; a test compares the two.
  */
 
 export interface NodeAddress {
   readonly node: number
-  /** Where clients connect: `host:port`. */
+  /** The address for Kafka clients, as `host:port`. */
   readonly kafka: string
-  /** Its admin port, where it has one. */
+  /** The address of the node's admin port, if it has one. */
   readonly admin?: string | undefined
-  /** The controller has not heard of it for a session. */
+  /** Whether the node is fenced: the controller has received no heartbeat from it within the session timeout. */
   readonly fenced: boolean
 }
 
@@ -19,10 +19,10 @@ export interface Status {
   readonly node: number
   readonly clusterId: string
   readonly startedAtMs: number
-  /** The time of the node's own clock. */
+  /** The current time on the node's clock, in milliseconds since the Unix epoch. */
   readonly nowMs: number
   readonly durability: "durable" | "ephemeral" | "unsafe-no-fsync"
-  /** This one included. */
+  /** All nodes of the cluster, including this one. */
   readonly nodes: ReadonlyArray<NodeAddress>
 }
 
@@ -32,21 +32,21 @@ export interface ClusterNode {
   readonly port: number
   readonly rack: string | null
   readonly alive: boolean
-  /** Partitions that it leads, and replicas that it has. */
+  /** The number of partitions that the node leads. */
   readonly leads: number
   readonly replicas: number
 }
 
 export interface Cluster {
   readonly clusterId: string
-  /** -1: nobody, for now. */
+  /** The controller's node id, or -1 if there is currently no controller. */
   readonly controller: number
   readonly nodes: ReadonlyArray<ClusterNode>
   readonly topics: number
   readonly partitions: number
-  /** The verdict of `cluster status`. Absent in responses from older releases, as is `problems`. */
+  /** Whether `cluster status` reports the cluster as healthy. Older releases omit this field and `problems`. */
   readonly healthy?: boolean | undefined
-  /** Which node is sick and why: at most 1,000. */
+  /** The problems of unhealthy nodes, at most 1,000. */
   readonly problems?:
     | ReadonlyArray<{
         readonly node: number
@@ -56,7 +56,10 @@ export interface Cluster {
         readonly partition?: number | undefined
       }>
     | undefined
-  /** Partitions that reject writes (leader -1: none), then under-replicated ones: at most 1,000. */
+  /**
+   * Partitions that reject writes, followed by under-replicated partitions, at most 1,000 in total. `leader` is -1 if
+   * there is no leader.
+   */
   readonly trouble: ReadonlyArray<{
     readonly topic: string
     readonly partition: number
@@ -67,7 +70,7 @@ export interface Cluster {
     readonly behind?: ReadonlyArray<number> | undefined
   }>
   readonly troubleLeftOut: number
-  /** Under way; null where the cluster does not tell. */
+  /** Reassignments in progress, or null if the cluster does not report them. */
   readonly moves: ReadonlyArray<{
     readonly topic: string
     readonly partition: number
@@ -84,7 +87,7 @@ export interface TopicSummary {
   readonly replicationFactor: number
   readonly underReplicated: number
   readonly offline: number
-  /** What its replicas on the asked node take. */
+  /** The size of the topic's replicas on the node that responded. */
   readonly bytesHere: number
 }
 
@@ -94,28 +97,28 @@ export interface Topic {
   readonly internal: boolean
   readonly partitions: ReadonlyArray<{
     readonly partition: number
-    /** -1: nobody. */
+    /** The leader's node id, or -1 if there is no leader. */
     readonly leader: number
     readonly leaderEpoch: number
     readonly replicas: ReadonlyArray<number>
     readonly inSync: ReadonlyArray<number>
-    /** Null while nobody leads. */
+    /** The log start offset. Both offsets are null while the partition has no leader. */
     readonly startOffset: number | null
     readonly endOffset: number | null
   }>
-  /** Only what was set for this topic. */
+  /** The configs that are set on this topic, without defaults. */
   readonly configs: Readonly<Record<string, string>>
 }
 
 export interface ConfigResource {
   readonly kind: "topic" | "broker" | "group"
-  /** Of a broker its id, or "" for the defaults of all brokers. */
+  /** The topic or group name, the broker id, or "" for the cluster-wide broker defaults. */
   readonly name: string
 }
 
 export interface ConfigValue {
   readonly name: string
-  /** Null where it is secret. */
+  /** Null if the config is sensitive or has no value. */
   readonly value: string | null
   readonly source: "topic" | "broker" | "all brokers" | "node settings" | "group" | "default"
   readonly type: string
@@ -144,7 +147,7 @@ export interface Group {
   readonly positions: ReadonlyArray<{
     readonly topic: string
     readonly partition: number
-    /** Null: nothing yet. */
+    /** The committed offset, or null if the group has not committed one. */
     readonly committed: number | null
     readonly end: number
     readonly lag: number | null
@@ -152,7 +155,10 @@ export interface Group {
   }>
 }
 
-/** `shift`: from where it is, forwards or backwards. `timeMs`: the first record from then on, since 1970. */
+/**
+ * The target of an offset reset. `shift` moves the committed offset forward or, if negative, backward. `timeMs` selects
+ * the first record at or after that time, in milliseconds since the Unix epoch.
+ */
 export type ResetTo =
   | "earliest"
   | "latest"
@@ -167,13 +173,13 @@ export interface Refused {
 }
 
 export interface Spreading {
-  /** How many partitions are to get other replicas; `cluster` shows what still moves. */
+  /** The number of partitions to be reassigned. `cluster` lists the reassignments that are still in progress. */
   readonly moves: number
   readonly refused: ReadonlyArray<Refused>
 }
 
 export interface Quorum {
-  /** The controller. -1: nobody, for now. */
+  /** The controller's node id, or -1 if there is currently no controller. */
   readonly leader: number
   readonly voters: ReadonlyArray<number>
   readonly observers: ReadonlyArray<number>
@@ -181,20 +187,20 @@ export interface Quorum {
 
 export interface TransactionSummary {
   readonly transactionalId: string
-  /** Kafka's name: `Empty`, `Ongoing`, `CompleteCommit`, … */
+  /** Kafka's name for the state, such as `Empty`, `Ongoing` or `CompleteCommit`. */
   readonly state: string
   readonly producerId: number
 }
 
 export interface Transaction extends TransactionSummary {
   readonly producerEpoch: number
-  /** Null: it has begun none. */
+  /** The start time of the transaction, or null if the producer has not started one. */
   readonly startedAtMs: number | null
   readonly timeoutMs: number
   readonly topics: ReadonlyArray<{ readonly topic: string; readonly partitions: ReadonlyArray<number> }>
 }
 
-/** Where a transaction begins in a partition. */
+/** The first offset of a transaction in a partition. */
 export interface TransactionPlace {
   readonly topic: string
   readonly partition: number
@@ -202,7 +208,7 @@ export interface TransactionPlace {
 }
 
 export interface AclAsked {
-  /** `User:alice`; `User:*` is everybody. */
+  /** A principal such as `User:alice`. `User:*` matches all users. */
   readonly principal: string
   readonly operation:
     | "all"
@@ -220,13 +226,13 @@ export interface AclAsked {
     | "describe-tokens"
     | "two-phase-commit"
   readonly resourceType: "topic" | "group" | "cluster" | "transactional-id" | "delegation-token" | "user"
-  /** `*` is every one; the cluster is called `kafka-cluster`. */
+  /** The resource name. `*` matches all resources of the type. The cluster's name is `kafka-cluster`. */
   readonly resourceName: string
-  /** Default `allow`. */
+  /** Default: `allow`. */
   readonly permission?: Acl["permission"] | undefined
-  /** Default `literal`. */
+  /** Default: `literal`. */
   readonly patternType?: Acl["patternType"] | undefined
-  /** Default `*`. */
+  /** Default: `*`. */
   readonly host?: string | undefined
 }
 
@@ -250,14 +256,14 @@ export interface RecordView {
   readonly timestampMs: number
   readonly key: string | null
   readonly value: string | null
-  /** Which of the two are no text, and stand here in base64. */
+  /** The fields that are not valid UTF-8 and are therefore base64-encoded. */
   readonly base64?: ReadonlyArray<"key" | "value"> | undefined
   readonly headers: ReadonlyArray<RecordHeader>
-  /** Of the whole value, of which `value` may be the beginning only. */
+  /** The size of the whole value. `value` may be truncated. */
   readonly valueBytes: number
 }
 
-/** `last`: so many records before the end of each partition. */
+/** The position in each partition at which reading starts. `last` starts that many records before the end. */
 export type ReadFrom =
   | "earliest"
   | "latest"
@@ -267,79 +273,84 @@ export type ReadFrom =
 
 export interface RecordsAsked {
   readonly topic: string
-  /** Absent: all. */
+  /** The partitions to read. Default: all. */
   readonly partitions?: ReadonlyArray<number> | undefined
-  /** Default: `earliest`, and `latest` with `follow`. */
+  /** The start position. Default: `earliest`, or `latest` with `follow`. */
   readonly from?: ReadFrom | undefined
-  /** Goes on with what comes, instead of ending at the end. */
+  /** Whether to wait for new records instead of stopping at the end of the topic. */
   readonly follow?: boolean | undefined
-  /** Only those with this text in key, value or a header, whatever its case. */
+  /** A case-insensitive text that the key, the value or a header must contain. */
   readonly search?: string | undefined
   readonly limit?: number | undefined
-  /** Longer values are cut. Default 65,536. */
+  /** The size at which values are truncated. Default: 65,536. */
   readonly valueBytesMax?: number | undefined
 }
 
 export interface RecordToWrite {
   readonly key?: string | null | undefined
-  /** Null deletes the key in a compacted topic. */
+  /** The value, or null for a tombstone, which deletes the key in a compacted topic. */
   readonly value: string | null
   readonly base64?: ReadonlyArray<"key" | "value"> | undefined
   readonly headers?: ReadonlyArray<RecordHeader> | undefined
-  /** Absent: that of the key, as Kafka's clients choose it. */
+  /** Default: the partition of the key, chosen as Kafka's clients do. */
   readonly partition?: number | undefined
 }
 
 export interface TraceSpan {
   readonly name: string
-  /** A sentence for people. */
+  /** A short, human-readable label, such as "Waiting for fsync". */
   readonly text: string
   readonly node: number
-  /** Who was at work: a fiber, a disk, another node, the client. */
+  /** The component that did the work: a fiber, a disk, another node or the client. */
   readonly by: string
-  /** Milliseconds after the request had been read; negative where it may have waited before. */
+  /**
+   * Milliseconds since the request was read. Negative for time that the request may have waited in the socket buffer.
+   */
   readonly fromMs: number
   readonly toMs: number
-  /** `stage`: one follows the other. `replica`: what another node did meanwhile. `pause`: what stood still meanwhile. */
+  /**
+   * `stage`: one of the request's consecutive stages. `replica`: concurrent work on another node. `pause`: a stall that
+   * overlapped the request.
+   */
   readonly kind: "stage" | "replica" | "pause"
 }
 
 export interface Trace {
   readonly id: string
   readonly node: number
-  /** Kafka's name: `Produce`, `Fetch`, `JoinGroup`, … */
+  /** Kafka's name for the API, such as `Produce`, `Fetch` or `JoinGroup`. */
   readonly api: string
   readonly atMs: number
   readonly durationMs: number
-  /** Kafka's name of the error; null where there was none. */
+  /** Kafka's name for the error code, or null if the request succeeded. */
   readonly error: string | null
   readonly clientId: string | null
   readonly correlationId: number
   readonly topic: string | null
   readonly partition: number | null
-  /** Behind the last record that it wrote. */
+  /** The offset after the last record that the request wrote. */
   readonly endOffset: number | null
   readonly requestBytes: number
   readonly traceparent: string | null
-  /** What took most of the time, as a sentence. */
+  /** A human-readable summary of what took the most time. */
   readonly cause: string
   readonly spans: ReadonlyArray<TraceSpan>
 }
 
 export interface TracesAsked {
-  /** `slowest` (default) and `failed` reach back an hour, `last` over the newest 2,048 requests. */
+  /** `slowest` (the default) and `failed` cover the last hour. `last` covers the newest 2,048 requests. */
   readonly order?: "slowest" | "last" | "failed" | undefined
   readonly api?: string | undefined
   readonly topic?: string | undefined
-  /** Only requests of the last so many milliseconds. */
+  /** The maximum age of a request, in milliseconds. */
   readonly sinceMs?: number | undefined
-  /** Default 10, at most 200. */
+  /** The maximum number of traces. Default: 10, at most 200. */
   readonly limit?: number | undefined
-  /** Those of all nodes that the asked one can reach, not only its own. */
+  /** Whether to include the traces of all other nodes that this node can reach. */
   readonly everywhere?: boolean | undefined
 }
 
-/** Milliseconds after the records had come to the follower. */
+/** The timing of one write on a follower, in milliseconds since the follower received the records. */
 export interface ReplicaWrite {
   readonly writtenMs: number
   readonly durableMs: number
@@ -350,13 +361,16 @@ export interface ClusterEvent {
   readonly id: number
   readonly atMs: number
   readonly node: number
-  /** `leader-changed`, `rebalanced`, `slow-request`, `fiber-restarted`, `node-lost`, …; newer nodes may know more. */
+  /**
+   * The kind of event, such as `leader-changed`, `rebalanced`, `slow-request`, `fiber-restarted` or `node-lost`. Newer
+   * releases may add kinds.
+   */
   readonly kind: string
   readonly text: string
   readonly topic?: string | undefined
   readonly partition?: number | undefined
   readonly group?: string | undefined
-  /** The node that it is about. */
+  /** The node that the event is about. */
   readonly subject?: number | undefined
   readonly fiber?: string | undefined
   readonly api?: string | undefined
@@ -371,7 +385,7 @@ export interface FiberView {
   readonly status: "running" | "waiting" | "restarting" | "given up"
   readonly waitsFor: string | null
   readonly sinceMs: number
-  /** Messages that wait for it. */
+  /** The number of messages in the fiber's mailbox, or null if it has no mailbox. */
   readonly mailbox: number | null
   readonly restarts: number
   readonly lastFailure: { readonly cause: string; readonly agoMs: number } | null
@@ -394,55 +408,70 @@ export interface Metric {
   readonly help: string
   readonly samples: ReadonlyArray<{
     readonly labels: Readonly<Record<string, string>>
-    /** Of a histogram: how many values there were. */
+    /** The metric's value. For a histogram, the number of observations. */
     readonly value: number
     readonly sum?: number | undefined
-    /** How many values were not above each bound; the last one has none. */
+    /** Cumulative histogram buckets. The last bucket has no upper bound. */
     readonly buckets?: ReadonlyArray<{ readonly atMost: number | null; readonly count: number }> | undefined
   }>
 }
 
-/** Of a list that may be long: `search` is a part of the name, `limit` is 100 unless given. */
+/**
+ * Options for a call that returns a list. `search` filters by a substring of the name, and `limit` defaults to 100. The
+ * result's `leftOut` counts the matches beyond the limit.
+ */
 export interface Page {
   readonly search?: string | undefined
   readonly limit?: number | undefined
 }
 
 /**
- * One node's admin port. Promises reject with an `AdminError`; streams end when they are left (`break`), and what they bring is not
- * asked for faster than it is taken.
+ * A client for one node's admin port. Promises reject with an `AdminError`. Streams apply backpressure, and close when
+ * the caller leaves the loop (`break`).
  */
 export interface AdminApi {
+  /** Returns this node's version, id and durability mode, and the addresses of all nodes. */
   readonly status: () => Promise<Status>
+  /** Returns the cluster's health: its nodes, controller, problems, unhealthy partitions and reassignments in progress. */
   readonly cluster: () => Promise<Cluster>
 
-  readonly topics: (asked?: Page) => Promise<{ readonly topics: ReadonlyArray<TopicSummary>; readonly leftOut: number }>
-  readonly topic: (asked: { readonly topic: string }) => Promise<Topic>
+  /** Lists topics, sorted by name. */
+  readonly topics: (request?: Page) => Promise<{ readonly topics: ReadonlyArray<TopicSummary>; readonly leftOut: number }>
+  /** Describes a topic: the leader, replicas and offsets of each partition, and the configs that are set on it. */
+  readonly topic: (request: { readonly topic: string }) => Promise<Topic>
+  /** Creates a topic, and returns its partition count and replication factor. Both default to the broker's configs. */
   readonly createTopic: (topic: {
     readonly topic: string
     readonly partitions?: number | undefined
     readonly replicationFactor?: number | undefined
     readonly configs?: Readonly<Record<string, string>> | undefined
   }) => Promise<{ readonly partitions: number; readonly replicationFactor: number }>
-  readonly deleteTopic: (asked: { readonly topic: string }) => Promise<void>
-  /** `partitions`: how many it has afterwards. */
-  readonly addPartitions: (asked: { readonly topic: string; readonly partitions: number }) => Promise<void>
+  /** Deletes a topic and all of its records. */
+  readonly deleteTopic: (request: { readonly topic: string }) => Promise<void>
+  /** Adds partitions to a topic. `partitions` is the new total. */
+  readonly addPartitions: (request: { readonly topic: string; readonly partitions: number }) => Promise<void>
 
-  readonly configs: (asked: ConfigResource) => Promise<ReadonlyArray<ConfigValue>>
-  /** All changes apply, or none. `reset`: back to their defaults. */
+  /** Returns the configs of a topic, broker or group, with the source of each value. */
+  readonly configs: (request: ConfigResource) => Promise<ReadonlyArray<ConfigValue>>
+  /** Changes the configs of a topic, broker or group atomically. `reset` lists configs to return to their defaults. */
   readonly alterConfigs: (
-    asked: ConfigResource & {
+    request: ConfigResource & {
       readonly set?: Readonly<Record<string, string>> | undefined
       readonly reset?: ReadonlyArray<string> | undefined
     }
   ) => Promise<void>
 
+  /** Lists consumer groups, sorted by name. With `lag`, each group includes its total lag. */
   readonly groups: (
-    asked?: Page & { readonly lag?: boolean | undefined }
+    request?: Page & { readonly lag?: boolean | undefined }
   ) => Promise<{ readonly groups: ReadonlyArray<GroupSummary>; readonly leftOut: number }>
-  readonly group: (asked: { readonly group: string }) => Promise<Group>
-  /** While the group has no members. `dryRun` says what would be, and changes nothing. */
-  readonly resetGroup: (asked: {
+  /** Describes a consumer group: its members, and its committed offset and lag in each partition. */
+  readonly group: (request: { readonly group: string }) => Promise<Group>
+  /**
+   * Resets the committed offsets of a consumer group, and returns the old and new offsets. The group must have no members. `topics`
+   * defaults to all partitions with a committed offset. `dryRun` returns the result without changing anything.
+   */
+  readonly resetGroup: (request: {
     readonly group: string
     readonly to: ResetTo
     readonly topics?:
@@ -457,107 +486,149 @@ export interface AdminApi {
       readonly to: number
     }>
   >
-  readonly deleteGroup: (asked: { readonly group: string }) => Promise<void>
+  /** Deletes a consumer group and its committed offsets. */
+  readonly deleteGroup: (request: { readonly group: string }) => Promise<void>
 
-  /** Gives partitions these replicas, the first of which is to lead; null stops the move. Answers what was refused. */
-  readonly reassign: (asked: {
+  /**
+   * Reassigns partitions of a topic to the given replicas, and returns the partitions that were rejected. The first replica is the
+   * preferred leader. `partitions` defaults to all. `replicas: null` cancels a reassignment in progress.
+   */
+  readonly reassign: (request: {
     readonly topic: string
     readonly partitions?: ReadonlyArray<number> | undefined
     readonly replicas: ReadonlyArray<number> | null
   }) => Promise<ReadonlyArray<Refused>>
-  /** Lets the first replica of each partition lead again. Answers those that could not. */
+  /** Elects the preferred (first) replica of each partition as its leader, and returns the partitions for which that failed. */
   readonly electPreferred: () => Promise<ReadonlyArray<Refused>>
 
-  /** For one that will not come back. Refused while it lives or has replicas. */
-  readonly forgetNode: (asked: { readonly node: number }) => Promise<void>
-  /** Who votes on the metadata, and who leads it. */
+  /** Unregisters a node that will not return. Fails if the node is up or still has replicas. */
+  readonly forgetNode: (request: { readonly node: number }) => Promise<void>
+  /** Describes the metadata quorum: its leader, voters and observers. */
   readonly quorum: () => Promise<Quorum>
-  /** Takes the node in when it is there. An observer never votes. */
-  readonly addNode: (asked: { readonly node: number; readonly observer?: boolean | undefined }) => Promise<void>
-  /** Begins to move what it has to the others; then it leaves. Refused where they are too few, unless `fewerReplicas`. */
-  readonly removeNode: (asked: { readonly node: number; readonly fewerReplicas?: boolean | undefined }) => Promise<void>
-  /** Asks a voter to become the controller; `quorum` shows whether it has. */
-  readonly transferLeadership: (asked: { readonly node: number }) => Promise<void>
-  /** Gives each node its share of the replicas. */
+  /** Adds a node to the cluster. The node joins once it is running. With `observer`, it never votes in the metadata quorum. */
+  readonly addNode: (request: { readonly node: number; readonly observer?: boolean | undefined }) => Promise<void>
+  /**
+   * Starts to decommission a node: its replicas move to the other nodes, and then it leaves the cluster. Fails if too few nodes would
+   * remain for all replicas, unless `fewerReplicas` is set.
+   */
+  readonly removeNode: (request: { readonly node: number; readonly fewerReplicas?: boolean | undefined }) => Promise<void>
+  /** Asks a voter to become the controller. Call `quorum` to see whether the transfer has completed. */
+  readonly transferLeadership: (request: { readonly node: number }) => Promise<void>
+  /** Starts reassignments that balance the replicas across all nodes that are up. */
   readonly spreadReplicas: () => Promise<Spreading>
-  readonly setReplicationFactor: (asked: {
+  /** Starts reassignments that change the replication factor of a topic. */
+  readonly setReplicationFactor: (request: {
     readonly topic: string
     readonly replicationFactor: number
   }) => Promise<Spreading>
 
+  /** Lists transactions, sorted by transactional id. */
   readonly transactions: (
-    asked?: Page
+    request?: Page
   ) => Promise<{ readonly transactions: ReadonlyArray<TransactionSummary>; readonly leftOut: number }>
-  readonly transaction: (asked: { readonly transactionalId: string }) => Promise<Transaction>
-  /** Open in a partition of which their coordinator knows nothing, and silent for `olderThanMs` (15 minutes). */
-  readonly hangingTransactions: (asked?: {
+  /** Describes a transaction: its state, producer, timeout and partitions. */
+  readonly transaction: (request: { readonly transactionalId: string }) => Promise<Transaction>
+  /**
+   * Lists hanging transactions. A transaction hangs if it is open in a partition that its coordinator does not know about, and its
+   * producer has not written there for `olderThanMs` (default: 15 minutes).
+   */
+  readonly hangingTransactions: (request?: {
     readonly olderThanMs?: number | undefined
   }) => Promise<ReadonlyArray<TransactionPlace & { readonly producerId: number }>>
-  /** Ends one that hangs. Refused for one that its coordinator will end. */
-  readonly abortTransaction: (asked: TransactionPlace) => Promise<void>
+  /** Aborts a hanging transaction in one partition. Fails if the transaction's coordinator will still complete it. */
+  readonly abortTransaction: (request: TransactionPlace) => Promise<void>
 
+  /** Lists SCRAM users and their mechanisms. */
   readonly users: () => Promise<ReadonlyArray<{ readonly user: string; readonly mechanisms: ReadonlyArray<string> }>>
-  /** Adds the user, or gives one that is there another password. It travels as it is: between machines use `https://`. */
-  readonly setPassword: (asked: { readonly user: string; readonly password: string }) => Promise<void>
-  readonly deleteUser: (asked: { readonly user: string }) => Promise<void>
-  readonly acls: (asked?: { readonly principal?: string | undefined }) => Promise<ReadonlyArray<Acl>>
-  readonly createAcls: (asked: { readonly acls: ReadonlyArray<AclAsked> }) => Promise<void>
-  /** Exactly these: none is a filter. Answers those that were there. */
-  readonly deleteAcls: (asked: { readonly acls: ReadonlyArray<AclAsked> }) => Promise<ReadonlyArray<Acl>>
+  /**
+   * Creates a SCRAM user, or changes the password of an existing user. The request contains the password in plain text, so use
+   * `https://` between hosts.
+   */
+  readonly setPassword: (request: { readonly user: string; readonly password: string }) => Promise<void>
+  /** Deletes a SCRAM user. */
+  readonly deleteUser: (request: { readonly user: string }) => Promise<void>
+  /** Lists all ACLs, or the ACLs of one principal. */
+  readonly acls: (request?: { readonly principal?: string | undefined }) => Promise<ReadonlyArray<Acl>>
+  /** Creates ACLs. ACLs that already exist are left unchanged. */
+  readonly createAcls: (request: { readonly acls: ReadonlyArray<AclAsked> }) => Promise<void>
+  /** Deletes ACLs, and returns the ones that existed. Each entry must match an ACL exactly; entries are not filters. */
+  readonly deleteAcls: (request: { readonly acls: ReadonlyArray<AclAsked> }) => Promise<ReadonlyArray<Acl>>
 
-  readonly records: (asked: RecordsAsked) => AsyncIterable<RecordView>
-  readonly produce: (asked: {
+  /** Streams the committed records of a topic up to its current end or, with `follow`, indefinitely. */
+  readonly records: (request: RecordsAsked) => AsyncIterable<RecordView>
+  /** Writes records to a topic, and returns the partition and offset of each record once all are committed. */
+  readonly produce: (request: {
     readonly topic: string
     readonly records: ReadonlyArray<RecordToWrite>
   }) => Promise<ReadonlyArray<{ readonly partition: number; readonly offset: number }>>
 
-  /** Everything below `offset` goes; without one, all that there is. Answers the first offset that is left. */
-  readonly deleteRecords: (asked: {
+  /**
+   * Deletes the records of a partition below `offset`, and returns the new log start offset. Without `offset`, it deletes all records.
+   */
+  readonly deleteRecords: (request: {
     readonly topic: string
     readonly partition: number
     readonly offset?: number | undefined
   }) => Promise<{ readonly startOffset: number }>
 
-  readonly traces: (asked?: TracesAsked) => Promise<ReadonlyArray<Trace>>
-  readonly followTraces: (asked?: {
+  /** Returns the traces of recent requests, slowest first by default. */
+  readonly traces: (request?: TracesAsked) => Promise<ReadonlyArray<Trace>>
+  /** Streams a trace of each request as it completes. A reader that falls behind skips to the newest requests. */
+  readonly followTraces: (request?: {
     readonly api?: string | undefined
     readonly topic?: string | undefined
     readonly slowerThanMs?: number | undefined
   }) => AsyncIterable<Trace>
-  /** What the node, as a follower, did for writes of others; null where it does not remember. Traces have it already. */
-  readonly replicaWrites: (asked: {
+  /**
+   * Returns the timing of writes that this node replicated as a follower. An entry is null if the write is no longer recorded. Traces
+   * already include this data.
+   */
+  readonly replicaWrites: (request: {
     readonly node: number
     readonly writes: ReadonlyArray<{ readonly stream: number; readonly endOffset: number }>
   }) => Promise<ReadonlyArray<ReplicaWrite | null>>
-  /** What happens from now on, after the `last` so many of before. `follow: false` ends there. */
-  readonly events: (asked?: {
+  /**
+   * Streams cluster events, such as leader changes and rebalances. It starts with the `last` most recent events (default: 0, at most
+   * 1,000), and stops after them if `follow` is false.
+   */
+  readonly events: (request?: {
     readonly kinds?: ReadonlyArray<string> | undefined
     readonly last?: number | undefined
     readonly follow?: boolean | undefined
   }) => AsyncIterable<ClusterEvent>
-  readonly fibers: (asked?: Page) => Promise<Fibers>
-  readonly metrics: (asked?: {
+  /** Lists the node's long-lived fibers and what each is waiting for. Failed and busy fibers come first. */
+  readonly fibers: (request?: Page) => Promise<Fibers>
+  /** Returns the node's Prometheus metrics as data. `search` filters by a substring of the name. */
+  readonly metrics: (request?: {
     readonly search?: string | undefined
   }) => Promise<{ readonly atMs: number; readonly metrics: ReadonlyArray<Metric> }>
 
-  /** The nodes of `cluster dev`; null where the cluster is none. */
+  /** Lists the nodes of `cluster dev` and their states. Returns null for any other cluster. */
   readonly devNodes: () => Promise<ReadonlyArray<{
     readonly node: number
     readonly state: "starting" | "ready" | "paused" | "cut" | "stopped"
   }> | null>
-  /** Breaks a node of `cluster dev`, or mends it. `cut`: off the network between the nodes. Answers what is now. */
-  readonly devOrder: (asked: {
+  /**
+   * Injects a fault into a node of `cluster dev` or recovers the node, and returns a message that describes the result. `cut` partitions
+   * the node from its peers, and `mend` heals the partition.
+   */
+  readonly devOrder: (request: {
     readonly node: number
     readonly action: "kill" | "pause" | "resume" | "restart" | "cut" | "mend"
   }) => Promise<{ readonly sentence: string }>
 }
 
 /**
- * - `InvalidInput`, `NotFound`: what was asked for makes no sense, or is not there
- * - `Unavailable`: not now; `Unreachable`: nobody answers there
- * - `Unauthorized`: the key is missing or wrong; `Forbidden`: who asks may not
- * - `Unsupported`: the node is older than this program, and does not know the call
- * - `Defect`: a fault of the node, which its log explains
+ * The kinds of `AdminError`.
+ *
+ * - `InvalidInput`: the request is invalid
+ * - `NotFound`: the resource does not exist
+ * - `Unavailable`: the node cannot serve the call at the moment
+ * - `Unreachable`: the client cannot connect to an admin port at the address
+ * - `Unauthorized`: the admin key is missing or wrong
+ * - `Forbidden`: the caller is not allowed to use the admin port
+ * - `Unsupported`: the node is older than this client and does not support the call
+ * - `Defect`: an internal error on the node; its log has the details
  */
 export type AdminErrorTag =
   | "InvalidInput"
@@ -569,5 +640,8 @@ export type AdminErrorTag =
   | "Unsupported"
   | "Defect"
 
-/** One member for each tag, so that `switch (error._tag)` and Effect's `catchTag` know them. */
+/**
+ * The error of an admin call. It is a union with one member per tag, so that `switch (error._tag)` and Effect's
+ * `catchTag` can narrow it.
+ */
 export type AdminError = { readonly [Tag in AdminErrorTag]: Error & { readonly _tag: Tag } }[AdminErrorTag]

@@ -1,19 +1,23 @@
 /**
- * How a client finds the generated admin key of a node that runs as the same user on the same machine.
+ * Finds the generated admin key of a node that runs as the same user on the same host.
  *
- * The node writes a key that lasts as long as its process into folders that only its user can read, under the name of the address it
- * has bound. A client sends that key only to that address, and only after the process there has proved that it knows the key. A file
- * that a killed node left behind is therefore never sent to whatever process takes over the port.
+ * The node generates a key for the lifetime of its process. It writes the key into folders that only its user can read,
+ * in a file named after the address it has bound. A client sends the key only to that address, and only after the
+ * process there has proved that it knows the key. A key left behind by a killed node is therefore never sent to another
+ * process that takes over the port.
  *
- * No imports: the admin client has no dependencies and also runs outside of Node.
+ * This module has no imports, because the admin client has no dependencies and also runs outside Node.
  */
 
-/** Sent to `/health`; the response then has `proof`. */
+/** The header that asks `/health` to include `proof` in its response. */
 export const CHALLENGE_HEADER = "x-chronik-challenge"
 
 const ACCESS_BY_OTHERS = 0o077
 
-/** Two, because a service may have a read-only home directory or a temporary directory of its own. */
+/**
+ * Returns the folders for key files. There are two, because a service may have a read-only home directory or a private
+ * temporary directory.
+ */
 export const keyFolders = (): ReadonlyArray<string> => {
   const { tmpdir } = process.getBuiltinModule("node:os")
   const { join } = process.getBuiltinModule("node:path")
@@ -22,7 +26,10 @@ export const keyFolders = (): ReadonlyArray<string> => {
   return home ? [join(home, ".chronik-effect"), temporary] : [temporary]
 }
 
-/** Throws if the folder does not exist. On Windows both folders are inside the user's profile. */
+/**
+ * Returns whether only this user can access the folder. Throws if it does not exist. On Windows, both folders are
+ * inside the user's profile.
+ */
 export const isPrivateFolder = (folder: string): boolean => {
   const stats = process.getBuiltinModule("node:fs").lstatSync(folder)
   if (process.geteuid === undefined) return stats.isDirectory()
@@ -32,7 +39,10 @@ export const isPrivateFolder = (folder: string): boolean => {
 export const keyFileIn = (folder: string, address: string, port: number | string): string =>
   process.getBuiltinModule("node:path").join(folder, `admin-${address.replaceAll(":", "_")}-${port}.key`)
 
-/** Covers the host name, so that it cannot be relayed from another machine that shares the home directory. */
+/**
+ * Returns the proof for a challenge. It covers the host name, so that it cannot be relayed from another host that
+ * shares the home directory.
+ */
 export const proofOf = (key: string, challenge: string): string =>
   process
     .getBuiltinModule("node:crypto")
@@ -60,12 +70,12 @@ const proves = async (url: string, key: string, signal: AbortSignal): Promise<bo
     const response = await fetch(`${url}/health`, { headers, redirect: "error", signal })
     return ((await response.json()) as { readonly proof?: unknown }).proof === proofOf(key, challenge)
   } catch {
-    // The call itself follows without a key, and reports what is wrong with the address.
+    // The caller then sends its request without a key, and that request reports the problem with the address.
     return false
   }
 }
 
-/** The key for the node at `url`, and the URL to send it to. */
+/** Returns the key for the node at `url`, and the URL to send it to. */
 export const findLocalKey = async (
   url: string,
   signal: AbortSignal

@@ -1,5 +1,5 @@
 /**
- * `chronik-effect/admin`: a node's admin port as a service, for programs that are built on Effect.
+ * `chronik-effect/admin`: the admin API as a service, for programs that use Effect.
  *
  * ```ts
  * import { AdminClient } from "chronik-effect/admin"
@@ -9,7 +9,8 @@
  * })
  * program.pipe(Effect.provide(AdminClient.layer()), Effect.runPromise)
  * ```
- * The same calls as in `chronik-effect/admin/promises`: what is a promise there is an Effect here, what is an async iterable is a Stream.
+ * It has the same calls as `chronik-effect/admin/promises`, with Effects instead of promises and Streams instead of
+ * async iterables.
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -21,7 +22,7 @@ import { type AdminOptions, CALLS, connectAdmin } from "./promises.ts"
 export type * from "./AdminApi.ts"
 export type { AdminOptions } from "./promises.ts"
 
-/** `AdminApi` in Effects and Streams. */
+/** `AdminApi` with Effects and Streams. */
 export type AdminEffects = {
   readonly [Name in keyof AdminApi]: AdminApi[Name] extends (...asked: infer Asked) => Promise<infer Answer>
     ? (...asked: Asked) => Effect.Effect<Answer, AdminError>
@@ -32,7 +33,7 @@ export type AdminEffects = {
 
 const make = (options: AdminOptions): AdminEffects => {
   const api = connectAdmin(options) as unknown as Readonly<Record<string, (asked?: object) => never>>
-  // `promises.ts` throws nothing else.
+  // `promises.ts` throws only `AdminError`.
   const failed = (error: unknown) => error as AdminError
   const calls = Object.entries(CALLS).map(([name, isStream]) => [
     name,
@@ -47,9 +48,9 @@ const make = (options: AdminOptions): AdminEffects => {
 export interface AdminClient extends AdminEffects {}
 
 export const AdminClient: Context.Service<AdminClient, AdminClient> & {
-  /** Connects with the first call, and holds nothing that would have to be closed. */
+  /** Provides the client. It connects on the first call and holds no resources that need closing. */
   readonly layer: (options?: AdminOptions) => Layer.Layer<AdminClient>
-  /** For several nodes in one program. */
+  /** Creates a client without a layer, for programs that connect to several nodes. */
   readonly make: (options?: AdminOptions) => AdminClient
 } = Object.assign(Context.Service<AdminClient>("chronik-effect/AdminClient"), {
   layer: (options: AdminOptions = {}) => Layer.sync(AdminClient, () => make(options)),

@@ -1,12 +1,12 @@
 /**
- * `chronik-effect/admin/promises`: a node's admin port for any program, with promises and async iterators.
+ * `chronik-effect/admin/promises`: the admin API for any program, with promises and async iterators.
  *
  * ```ts
  * import { connectAdmin } from "chronik-effect/admin/promises"
  * const admin = connectAdmin()
  * for (const trace of await admin.traces()) console.log(trace.durationMs, trace.cause)
  * ```
- * It speaks the port's plain JSON by `fetch`, has no dependency, and holds nothing that would have to be closed.
+ * The client sends plain JSON with `fetch`. It has no dependencies and holds no resources that need closing.
  */
 import type { AdminApi, AdminErrorTag } from "./AdminApi.ts"
 import { findLocalKey } from "./LocalKey.ts"
@@ -14,15 +14,21 @@ import { findLocalKey } from "./LocalKey.ts"
 export type * from "./AdminApi.ts"
 
 export interface AdminOptions {
-  /** `host:port`, or a URL where a proxy stands before the port. Default: the variable CHRONIK_ADMIN, or `127.0.0.1:9094`. */
+  /**
+   * The admin port as `host:port`, or a URL if it is behind a proxy. Default: the environment variable CHRONIK_ADMIN,
+   * or `127.0.0.1:9094`.
+   */
   readonly address?: string | undefined
-  /** The node's admin key. Default: the variable CHRONIK_ADMIN_KEY, or the generated key of a local node of the same user. */
+  /**
+   * The node's admin key. Default: the environment variable CHRONIK_ADMIN_KEY, or the generated key of a local node
+   * that runs as the same user.
+   */
   readonly key?: string | undefined
-  /** For calls, not for streams. Default 30,000. */
+  /** The timeout of a call, in milliseconds. It does not apply to streams. Default: 30,000. */
   readonly timeoutMs?: number | undefined
 }
 
-/** Connects with the first call. */
+/** Creates an admin client. It connects on the first call. */
 export const connectAdmin = (options: AdminOptions = {}): AdminApi => {
   const calls = Object.entries(CALLS).map(([name, isStream]) => {
     const tag = name.charAt(0).toUpperCase() + name.slice(1)
@@ -91,7 +97,7 @@ class Failure extends Error {
   }
 }
 
-/** An empty variable is none; outside of Node there are none. */
+/** Reads an environment variable. An empty variable counts as unset, as does every variable outside Node. */
 const variable = (name: string): string | undefined => globalThis.process?.env[name] || undefined
 
 const urlOf = ({ address = variable("CHRONIK_ADMIN") ?? DEFAULT_ADDRESS }: AdminOptions): string =>
@@ -122,8 +128,8 @@ const ask = async (options: AdminOptions, tag: string, asked: object, signal: Ab
 const unreachable = (url: string, cause: unknown): Failure => {
   if (cause instanceof Failure) return cause
   const { name, cause: inner, message } = cause as Error & { readonly cause?: { readonly message?: string } }
-  if (name === "TimeoutError") return new Failure("Unavailable", `The node at ${url} did not answer in time.`, cause)
-  return new Failure("Unreachable", `Nobody answers at ${url}: ${inner?.message || message}.`, cause)
+  if (name === "TimeoutError") return new Failure("Unavailable", `The node at ${url} did not respond in time.`, cause)
+  return new Failure("Unreachable", `Cannot connect to ${url}: ${inner?.message || message}.`, cause)
 }
 
 const TAGS: ReadonlySet<string> = new Set<AdminErrorTag>([
@@ -151,10 +157,10 @@ const refusal = (url: string, tag: string, status: number, body: string): Failur
     told = {}
   }
   if (typeof told._tag !== "string") {
-    return new Failure("Unreachable", `What answers at ${url} is no admin port: it says ${status} without a reason.`)
+    return new Failure("Unreachable", `${url} is not an admin port: it returned HTTP status ${status} without an admin error.`)
   }
   if (told._tag !== "UnknownCall") return failureOf(told)
-  return new Failure("Unsupported", `The node at ${url} does not know the call ${tag}: it is older than this program.`)
+  return new Failure("Unsupported", `The node at ${url} does not support the call ${tag}, because it is older than this client.`)
 }
 
 const call = async (options: AdminOptions, tag: string, asked: object): Promise<unknown> => {
@@ -167,7 +173,9 @@ const call = async (options: AdminOptions, tag: string, asked: object): Promise<
   }
 }
 
-/** One value a line; empty lines say that the node is still there, and `{"failed"}` why it ends. */
+/**
+ * Reads an NDJSON stream. Blank lines are keep-alives, and a `{"failed"}` line carries the error that ends the stream.
+ */
 async function* stream(options: AdminOptions, tag: string, asked: object): AsyncGenerator<unknown, void, void> {
   const leaving = new AbortController()
   try {
@@ -187,7 +195,7 @@ async function* stream(options: AdminOptions, tag: string, asked: object): Async
   } catch (cause) {
     throw unreachable(urlOf(options), cause)
   } finally {
-    // Whoever stops reading lets the node stop, too.
+    // When the caller stops reading, aborting the request lets the node stop too.
     leaving.abort()
   }
 }

@@ -31,14 +31,14 @@ import {
 import type { Progress } from "./Progress.ts"
 
 const LOCK_FOLDER = "lock"
-/** What a directory may contain before it has a manifest. */
+/** The entries that a directory may contain before it has a manifest. */
 const LEFTOVERS = [LOCK_FOLDER, `${MANIFEST}.tmp`, "lost+found"]
-/** How often the end of a compacted partition is moved to its current end. */
+/** The maximum number of times that the range of a compacted partition is extended to its current end offset. */
 const CATCH_UPS_MAX = 8
 
 export interface BackupOptions {
   readonly directory: string
-  /** Empty: all topics but the internal ones. */
+  /** The topics to back up. Empty means all topics except the internal ones. */
   readonly topics: ReadonlyArray<string>
   readonly withGroups: boolean
 }
@@ -85,7 +85,7 @@ function unfinishedIn(directory: string): Manifest | undefined {
     manifest === undefined &&
     attempt("read", directory, () => readdirSync(directory)).some((name) => !LEFTOVERS.includes(name))
   ) {
-    throw new CliFailure(`${directory} is not empty and holds no backup. Choose a new directory.`)
+    throw new CliFailure(`${directory} is not empty and contains no backup. Choose a new directory.`)
   }
   return manifest
 }
@@ -165,12 +165,13 @@ const copyPartition = Effect.fnUntraced(function* (
   for (let batch = file.read(); batch !== undefined; batch = file.read()) {
     progress.advance(RecordBatch.endOffset(batch, 0) - offset)
     offset = RecordBatch.endOffset(batch, 0)
-    // Lets signals and responses in.
+    // Lets the event loop handle signals and responses.
     yield* Effect.yieldNow
   }
   file.truncate()
   offset = yield* copyRange(copy, offset, endOffset)
-  // Compaction may have removed a record before it was copied, in favor of one behind the planned end. The key must not be lost.
+  // Compaction may have removed a record before it was copied, in favor of a newer record after the planned end. The
+  // key must not be lost.
   for (let round = 0; isCompacted && round < CATCH_UPS_MAX; round++) {
     const currentEnd = yield* Admin.readableEnd(client, source.topic, source.partition)
     if (currentEnd <= offset) break
@@ -180,7 +181,7 @@ const copyPartition = Effect.fnUntraced(function* (
   return { startOffset, endOffset: offset, bytes: file.position, sha256: file.sha256 }
 })
 
-/** Returns the offset behind what has been copied. */
+/** Copies a range of offsets, and returns the offset after the last copied batch. */
 const copyRange = Effect.fnUntraced(function* (
   copy: Copy,
   startOffset: number,

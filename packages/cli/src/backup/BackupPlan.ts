@@ -1,4 +1,4 @@
-/** Decides what a new backup contains: topics, their configs and offset ranges, and the offsets of groups. */
+/** Plans the contents of a new backup: topics, their configs and offset ranges, and group offsets. */
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import { groupOffsets, listGroups } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
@@ -33,10 +33,10 @@ export const planBackup = Effect.fnUntraced(function* (
       new CliFailure(`Topic ${missing} does not exist, is internal, or is hidden from this user.`)
     )
   }
-  // The groups of a partition without a leader are silently absent from the list of groups.
+  // The list of groups silently omits the groups of an offsets partition that has no leader.
   if (withGroups && all.some(({ name }) => name === OFFSETS_TOPIC))
     yield* client.atAny(() => client.topic(OFFSETS_TOPIC, true))
-  // Group offsets come first: after a restore a consumer may then repeat records, but never skips one.
+  // Group offsets are read first, so after a restore a consumer may repeat records but never skips one.
   const offsets = withGroups ? yield* offsetsIn(client, names) : []
   const topics = yield* Effect.forEach(chosen, (topic) => planTopic(client, topic, progress))
   return { complete: false, startedAt, clusterId, selection, withGroups, topics, offsets }

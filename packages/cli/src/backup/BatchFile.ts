@@ -1,9 +1,9 @@
 /**
  * The file of one partition in a backup: its committed record batches, as the broker returned them.
  *
- * **Shape** per batch, a uint32 CRC-32C of the batch's 61-byte header, then the batch (Kafka's format v2). The batch's own CRC covers
- * its records, but not its offset and length.
- * **Memory** one batch. A batch that was read is valid until the next one is read.
+ * **Format** Each batch (Kafka's format v2) is preceded by a uint32 CRC-32C of its 61-byte header. The batch's own CRC
+ * covers its records, but not its offset and length.
+ * **Memory** One batch. A batch that was read is valid until the next one is read.
  */
 import { createHash, type Hash } from "node:crypto"
 import * as fs from "node:fs"
@@ -18,10 +18,10 @@ import { attempt, damaged, FILE_MODE } from "./Files.ts"
 
 const CRC_BYTES = 4
 const PREFIX_BYTES = CRC_BYTES + RecordBatch.HEADER_BYTES
-/** Records between two turns of the event loop, in which signals and responses are handled. */
+/** The number of records per event-loop tick. Signals and responses are handled between ticks. */
 export const RECORDS_PER_TURN = 256
 
-/** Reads a file from its start, and appends behind the last valid batch. */
+/** Reads a file from its start, and appends after the last valid batch. */
 export class BatchFile {
   readonly path: string
   /** Bytes of valid batches that were read or appended. */
@@ -41,7 +41,7 @@ export class BatchFile {
     return this.position >= this.#size
   }
 
-  /** Of the bytes up to `position`. */
+  /** The checksum of the bytes up to `position`. */
   get sha256(): string {
     return this.#hash.copy().digest("hex")
   }
@@ -56,7 +56,7 @@ export class BatchFile {
     return frame.subarray(CRC_BYTES)
   }
 
-  /** Discards what follows the last valid batch. */
+  /** Discards everything after the last valid batch. */
   truncate(): void {
     attempt("write", this.path, () => fs.ftruncateSync(this.#fd, this.position))
   }
@@ -98,11 +98,11 @@ export const openBatchFile = (path: string, action: "read" | "write"): Effect.Ef
     (fd) => Effect.sync(() => attempt(action, path, () => fs.closeSync(fd)))
   ).pipe(Effect.map((fd) => new BatchFile(path, fd)))
 
-/** Moves through the records of a complete file. A record's index is its offset after a restore. */
+/** Iterates over the records of a complete file. A record's index is its offset after a restore. */
 export class RecordCursor {
-  /** Of the current record; -1 before the first `next()`. */
+  /** The index of the current record, or -1 before the first `next()`. */
   index = -1
-  /** Of the current record's batch. */
+  /** The codec of the current record's batch. */
   codec: RecordBatch.Codec = RecordBatch.Codec.NONE
   readonly #file: BatchFile
   #reader: RecordReader | undefined
@@ -114,7 +114,9 @@ export class RecordCursor {
     this.#nextOffset = startOffset
   }
 
-  /** Returns a reader that stands at the next record, or undefined after the last record. Throws if a batch is damaged. */
+  /**
+   * Returns a reader positioned at the next record, or undefined after the last record. Throws if a batch is damaged.
+   */
   next(): RecordReader | undefined {
     for (let reader = this.#reader ?? this.#nextBatch(); reader !== undefined; reader = this.#nextBatch()) {
       while (reader.next()) {

@@ -6,19 +6,24 @@ import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClien
 import type { ProduceTarget } from "@chronik-effect/server/client/kafka/Produce.ts"
 import * as Effect from "effect/Effect"
 
-/** Partitions that are copied at a time. With the size of a fetch and of a batch, it bounds memory. */
+/**
+ * The number of partitions copied concurrently. Together with the fetch size and the batch size, it bounds memory use.
+ */
 export const CONCURRENCY = 4
 
 const LIMITS = { maxBytes: 4 * 1024 * 1024, minBytes: 1, maxWaitMs: 500 }
 
 export interface FetchedBatches {
-  /** Without markers, aborted transactions and empty batches. */
+  /** The batches, without transaction markers, aborted transactions and empty batches. */
   readonly batches: ReadonlyArray<Uint8Array>
   /** Always greater than the offset that was requested. */
   readonly nextOffset: number
 }
 
-/** One fetch at `offset`, which must be below `endOffset`. A fetch that makes no progress is retried until the client's timeout. */
+/**
+ * Fetches once at `offset`, which must be below `endOffset`. A fetch that makes no progress is retried until the
+ * client's timeout.
+ */
 export const fetchBatches = (
   client: KafkaClient,
   source: ProduceTarget,

@@ -37,7 +37,7 @@ export function syncDirectory(directory: string): void {
   })
 }
 
-/** After a crash the file has either its old or its new content. */
+/** Replaces a file atomically: after a crash it has either its old or its new content. */
 export function replaceFile(path: string, text: string): void {
   attempt("write", path, () => {
     fs.writeFileSync(`${path}.tmp`, text, { mode: FILE_MODE, flush: true })

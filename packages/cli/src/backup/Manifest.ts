@@ -1,7 +1,9 @@
 /**
- * `manifest.json`: what a backup contains. It is written when a backup starts, and again with the files' checksums when it is complete.
+ * `manifest.json` describes the contents of a backup. It is written when the backup starts, and again with the files'
+ * checksums when the backup is complete.
  *
- * **Shape** `{ format, sha256, backup }`; `sha256` covers `JSON.stringify(backup)`. `docs/backup.md` describes the fields.
+ * **Format** `{ format, sha256, backup }`, where `sha256` covers `JSON.stringify(backup)`. `docs/backup.md` describes
+ * the fields.
  */
 import { createHash } from "node:crypto"
 import { existsSync, readFileSync } from "node:fs"
@@ -29,7 +31,7 @@ const SavedTopic = Schema.Struct({
   name: Schema.String,
   topicId: Schema.String,
   replicationFactor: Schema.Int,
-  /** Set on the topic itself. */
+  /** The configs that are set on the topic itself. */
   configs: Configs,
   /** Defaults of the source cluster that decide which records the topic keeps. */
   inherited: Configs,

@@ -11,7 +11,7 @@ export interface Output {
 
 export class Progress {
   readonly warnings: Array<string> = []
-  /** True once writing has started: a failure then leaves work that can be resumed. */
+  /** Whether writing has started. A failure then leaves work that can be resumed. */
   isResumable = false
   readonly #output: Output
   readonly #quiet: boolean

@@ -18,9 +18,9 @@ import { writePartition } from "./RestoreRecords.ts"
 import type { VerifiedTopic } from "./Verify.ts"
 
 export interface Restored {
-  /** Records that an earlier run had written. */
+  /** The number of records that an earlier run wrote. */
   readonly alreadyRestored: number
-  /** Groups for which this run committed offsets. */
+  /** The number of groups for which this run committed offsets. */
   readonly groups: number
 }
 
@@ -91,7 +91,10 @@ const writeTopic = Effect.fnUntraced(function* (
   yield* finishRestore(client, topic, plan.configs)
 })
 
-/** Returns the offsets to commit. A group keeps its offset in a topic of `finished`: repeating a restore must not rewind consumers. */
+/**
+ * Returns the offsets to commit. A group keeps its current offsets for the topics in `finished`, because repeating a
+ * restore must not rewind consumers.
+ */
 const planGroup = Effect.fnUntraced(function* (
   client: KafkaClient,
   group: string,

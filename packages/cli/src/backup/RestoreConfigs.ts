@@ -1,8 +1,9 @@
 /**
  * The configs of a topic during and after a restore.
  *
- * While records are written, the topic accepts any of them unchanged and deletes none. One of these temporary values also marks the
- * restore as unfinished, so a resumed restore needs no state outside the cluster. One atomic change replaces them all at the end.
+ * During the restore, temporary configs make the topic accept every record unchanged and delete none. One temporary
+ * value also marks the restore as unfinished, so a resumed restore needs no state outside the cluster. At the end, one
+ * atomic change replaces all temporary values.
  */
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
@@ -19,7 +20,7 @@ import type { SavedTopic } from "./Manifest.ts"
 
 export type Configs = SavedTopic["configs"]
 
-/** One below the default, 2^63 - 1. */
+/** The config that marks an unfinished restore. Its value is one below the default of 2^63 - 1. */
 const MARK = { name: "message.timestamp.before.max.ms", value: "9223372036854775806" }
 
 export const isBeingRestored = (configs: ReadonlyArray<Pick<DescribedConfig, "name" | "value">>): boolean =>

@@ -1,4 +1,7 @@
-/** Checks that a topic can be restored, and finds out how far an earlier restore came. It changes nothing in the cluster. */
+/**
+ * Checks that a topic can be restored, and determines how far an earlier restore got. It changes nothing in the
+ * cluster.
+ */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
@@ -15,11 +18,11 @@ import { countEqual } from "./RestoreRecords.ts"
 import type { VerifiedTopic } from "./Verify.ts"
 
 export interface RestoreOptions {
-  /** Name in the backup → name in the cluster. Empty: all topics, under their own names. */
+  /** Maps names in the backup to names in the cluster. Empty means all topics, under their own names. */
   readonly topics: ReadonlyMap<string, string>
   readonly withGroups: boolean
   readonly replicationFactor: number | undefined
-  /** Replace the saved configs of every topic. */
+  /** Configs that override the saved configs of every topic. */
   readonly configs: Configs
   /** Saved configs to leave out. */
   readonly unset: ReadonlyArray<string>
@@ -67,7 +70,7 @@ export const planTopic = Effect.fnUntraced(function* (
   const configs = kept(saved.configs)
   if (Number(configs["min.insync.replicas"]) > replicationFactor && !("min.insync.replicas" in options.configs)) {
     configs["min.insync.replicas"] = String(replicationFactor)
-    progress.warn(`Topic ${name} gets min.insync.replicas=${replicationFactor}, because it has no more replicas.`)
+    progress.warn(`Topic ${name} gets min.insync.replicas=${replicationFactor} to match its replication factor.`)
   }
   const plan = {
     ...saved,
@@ -87,7 +90,10 @@ export const planTopic = Effect.fnUntraced(function* (
   return plan
 })
 
-/** Lets the cluster check the topic's configs, and returns the values that the topic would have; empty if the cluster does not say. */
+/**
+ * Has the cluster validate the topic's configs, and returns the values that the topic would have. The map is empty if
+ * the cluster does not report them.
+ */
 function validate(
   client: KafkaClient,
   plan: TopicPlan
@@ -153,7 +159,7 @@ const inspect = Effect.fnUntraced(function* (
   yield* each((partition) =>
     Effect.gen(function* () {
       const [expected, endOffset] = [saved.partitions[partition]!, restored[partition]!]
-      const differs = conflict(`partition ${partition} holds other records than the backup`)
+      const differs = conflict(`partition ${partition} does not match the backup`)
       if (isUnfinished ? endOffset > expected.records : endOffset !== expected.records) return yield* differs
       const startOffset = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
       const target = { topic, topicId: existing.topicId, partition }

@@ -1,9 +1,10 @@
 /**
- * Writes the records of one partition so that record N of the backup gets offset N, and compares a partition with its backup.
+ * Writes the records of one partition so that record N of the backup gets offset N, and compares a partition with its
+ * backup.
  *
- * The end offset of the partition therefore says where to resume. A request of a killed restore may still be appended after the next
- * restore has read that offset. To let the broker recognize it as a duplicate, every run builds the same batches, with the same
- * producer id and with the offset as the sequence number.
+ * The end offset of the partition therefore shows where to resume. A request from a killed restore may still be
+ * appended after the next restore has read that offset. So that the broker recognizes the duplicate, every run builds
+ * the same batches, with the same producer id and with the offset as the sequence number.
  */
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -22,16 +23,16 @@ import { sha256Of } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 import type { VerifiedPartition } from "./Verify.ts"
 
-/** Before compression. A larger record gets a batch of its own. */
+/** The maximum batch size before compression. A larger record gets its own batch. */
 const BATCH_BYTES_MAX = 1_000_000
 const SEQUENCES = 2 ** 31
 const ACKS_ALL = -1
 
-/** In [2^52, 2^53): clusters allocate producer ids upwards from 0. */
+/** Returns a producer id in [2^52, 2^53), far from the ids that clusters allocate upward from 0. */
 const producerIdOf = (target: ProduceTarget, saved: VerifiedPartition): number =>
   2 ** 52 + Number.parseInt(sha256Of([target.topicId, saved.sha256]).slice(0, 13), 16)
 
-/** The batches for the cursor's remaining records. A batch uses the codec of its first record that was compressed. */
+/** Yields batches for the cursor's remaining records. A batch uses the codec of its first compressed record. */
 function* batchesFrom(
   cursor: RecordCursor,
   producerId: number,

@@ -20,7 +20,7 @@ export interface VerifiedPartition extends SavedPartition {
   readonly records: number
   /** Infinity if no record has a timestamp. */
   readonly oldestTimestamp: number
-  /** Translated: a restore numbers the records from 0, without gaps. */
+  /** The group offsets, translated for a restore, which numbers the records from 0 without gaps. */
   readonly offsets: ReadonlyArray<SavedOffset>
 }
 
@@ -30,12 +30,12 @@ export interface VerifiedTopic extends SavedTopic {
 
 export function completeManifest(directory: string): Manifest {
   const manifest = readManifest(directory)
-  if (manifest === undefined) throw new CliFailure(`${directory} holds no backup: it has no ${MANIFEST}.`)
+  if (manifest === undefined) throw new CliFailure(`${directory} contains no backup: it has no ${MANIFEST}.`)
   if (manifest.complete) return manifest
   throw new CliFailure(`The backup in ${directory} is incomplete. Run the same backup command again to finish it.`)
 }
 
-/** `names` empty: all topics. */
+/** Verifies the named topics, or all topics if `names` is empty. */
 export const verifyTopics = Effect.fnUntraced(function* (
   directory: string,
   manifest: Manifest,

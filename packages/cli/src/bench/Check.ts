@@ -1,6 +1,6 @@
 /**
- * Reads everything back that a run has written, and enters it into the ledger: each record's checksum, and in what order
- * each partition holds it.
+ * Reads back everything that a benchmark run has written, and records each record's checksum result and order in the
+ * ledger.
  */
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import { ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
@@ -12,11 +12,11 @@ import type { Ledger } from "./Ledger.ts"
 
 const FETCH_BYTES = 4 * 1024 * 1024
 const READERS = 4
-/** How long the ends may take to show what was sent without answers. */
+/** How long to wait for the end offsets to include records that were sent with acks=0. */
 const SETTLE_MS = 10_000
 const SETTLE_PAUSE_MS = 50
 
-/** Reads [start, end) of every partition. `progress` is told of each answer's records. */
+/** Reads [start, end) of every partition. Calls `progress` with the record count of each response. */
 export const readBack = (
   ground: Ground,
   ledger: Ledger,
@@ -31,7 +31,7 @@ export const readBack = (
     })
     let endOffsets = yield* ends
     const arrived = () => endOffsets.reduce((sum, end, p) => sum + end - startOffsets[p]!, 0)
-    // What was answered must be there now; without answers (acks=0) the last records may still be on their way.
+    // Acknowledged records must be there already. With acks=0, the last records may still be in transit.
     for (
       let waited = 0;
       unanswered && arrived() < ledger.confirmedTotal && waited < SETTLE_MS;
@@ -79,7 +79,7 @@ const readPartition = (
       if (next === offset && fetched.highWatermark >= end) {
         return yield* clientError(
           "protocol",
-          `${topic}-${partition} holds nothing at offset ${offset}, though it ends at ${end}.`
+          `${topic}-${partition} returned no records at offset ${offset}, although its end offset is ${end}.`
         )
       }
       offset = next

@@ -1,12 +1,12 @@
 /**
- * What a benchmark's records hold, so that each can be recognised and checked when it is read back.
+ * The contents of benchmark records. Each record can be identified and verified when it is read back.
  *
  * ```
- * value = tag u32 (of the run), lane u32, sequence i64 (of the lane, from 0), check u32, body
+ * value = run tag u32, lane u32, sequence i64 (per lane, from 0), check u32, body
  * check = CRC-32 of the body, mixed with tag, lane and sequence
  * ```
- * The body is made once per lane and place in the batch; only the header changes from batch to batch. The price is that a
- * broker sees the same bodies again, which no broker makes use of; within a batch they differ.
+ * A body is generated once per lane and position in the batch; only the header changes between batches. The broker
+ * therefore sees the same bodies repeatedly, but no broker exploits that. Within a batch, the bodies differ.
  */
 import { crc32 } from "node:zlib"
 import { readInt64, readUint32, utf8Bytes, writeInt32, writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
@@ -19,7 +19,7 @@ import type { KeyPattern, Payload, Plan } from "./Plan.ts"
 
 export const VALUE_BYTES_MIN = 20
 
-/** Mixes who a record is into the checksum of what it holds (murmur3's finaliser). */
+/** Hashes a record's identity, to be mixed into the checksum of its body (murmur3's finalizer). */
 export function mark(tag: number, lane: number, sequence: number): number {
   let hash = tag ^ Math.imul(lane + 1, 0x9e37_79b1) ^ Math.imul(sequence | 0, 0x85eb_ca77)
   hash ^= Math.imul(Math.floor(sequence / 4_294_967_296), 0xc2b2_ae3d)
@@ -28,7 +28,7 @@ export function mark(tag: number, lane: number, sequence: number): number {
   return (hash ^ (hash >>> 16)) >>> 0
 }
 
-/** What a value says about itself. `intact` is false when the check does not fit. */
+/** The decoded header of a value. `intact` is false if the checksum does not match. */
 export interface Seen {
   tag: number
   lane: number
@@ -36,7 +36,10 @@ export interface Seen {
   intact: boolean
 }
 
-/** Reads the header of the value at [start, end) into `seen`; false when the value is none of ours. */
+/**
+ * Reads the header of the value at [start, end) into `seen`. Returns false if the value is too short to be a benchmark
+ * record.
+ */
 export function inspect(bytes: Uint8Array, start: number, end: number, seen: Seen): boolean {
   if (end - start < VALUE_BYTES_MIN) return false
   seen.tag = readUint32(bytes, start)
@@ -72,11 +75,11 @@ const jsonLine = (random: Prng): string =>
 const KEY_DIGITS = 12
 const keyText = (n: number): string => `key-${String(n).padStart(KEY_DIGITS, "0")}`
 
-/** Makes the batches of one lane: a template that is copied and patched. */
+/** Produces the batches of one lane by copying and patching a template. */
 export class BatchSource {
   readonly lane: number
   readonly records: number
-  /** Of an uncompressed batch. */
+  /** The size of an uncompressed batch. */
   readonly bytes: number
   /** Sequence of the next batch's first record. */
   nextSequence = 0
@@ -88,7 +91,7 @@ export class BatchSource {
   private readonly key: KeyPattern
   private readonly codec: Plan["codec"]
   private readonly random: Prng
-  /** Batches whose bytes the broker has answered for. */
+  /** Batches that the broker has acknowledged, whose buffers can be reused. */
   private readonly free: Array<Uint8Array> = []
   private producer: { readonly producerId: number; readonly producerEpoch: number } | undefined
 
@@ -119,12 +122,12 @@ export class BatchSource {
     }
   }
 
-  /** From now on batches carry a producer id and sequences. */
+  /** Adds a producer id and sequence numbers to all later batches. */
   identify(producer: { readonly producerId: number; readonly producerEpoch: number }): void {
     this.producer = producer
   }
 
-  /** The next batch. Give it back by `recycle` when the broker has answered for it, if at all. */
+  /** Returns the next batch. The caller may pass it to `recycle` once the broker has responded. */
   next(nowMs: number): Uint8Array {
     const batch = this.free.pop() ?? this.template.slice()
     const first = this.nextSequence
@@ -159,7 +162,7 @@ export class BatchSource {
     else if (this.key.kind === "random") this.patchKey(batch, this.keyStarts[i]!, this.random.below(this.key.distinct))
   }
 
-  /** The digits of `key-000000000042`, from the right. */
+  /** Writes the digits of a key such as `key-000000000042`, from right to left. */
   private patchKey(batch: Uint8Array, start: number, value: number): void {
     let rest = value
     for (let at = start + 3 + KEY_DIGITS; at > start + 3; at--) {

@@ -1,9 +1,11 @@
 /**
- * Keeps lanes busy until the meter's end: a closed loop (the next batch when the answer is there) or an open loop (batches
- * when they are due, whether the broker keeps up or not; a latency then counts from when the batch was due, so that a
- * broker that stalls is charged for everything that had to wait).
+ * The load generator. It keeps the lanes busy until the measurement ends.
  *
- * Plain callbacks inside: a fiber step per request would be charged to the broker.
+ * A closed loop sends the next batch when the response arrives. An open loop sends batches on schedule, whether or not
+ * the broker keeps up. It measures latency from the scheduled time, so a stall counts against every batch that had to
+ * wait.
+ *
+ * It uses plain callbacks, because the cost of a fiber step per request would be attributed to the broker.
  */
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import * as Effect from "effect/Effect"
@@ -15,11 +17,14 @@ export interface Drive {
   readonly lanes: ReadonlyArray<Lane>
   readonly meter: Meter
   readonly ledger: Ledger
-  /** Records a second over all lanes; undefined is the closed loop. */
+  /** Records per second across all lanes, or undefined for a closed loop. */
   readonly rate: number | undefined
-  /** True when acks=0: there are no answers to wait for. */
+  /** Whether acks=0, so that there are no responses to wait for. */
   readonly unanswered: boolean
-  /** Told of each batch before it is sent; a batch then is `done` when this says so and the broker has answered. */
+  /**
+   * Notified of each batch before it is sent. The batch is then `done` once it has arrived and the broker has
+   * responded.
+   */
   readonly arrivals?: Arrivals | undefined
 }
 
@@ -28,7 +33,7 @@ export interface Arrivals {
 }
 
 const BUFFERED_BYTES_MAX = 1 << 20
-/** Sends in a row without an answer before the event loop gets its turn. */
+/** The number of acks=0 sends in a row before yielding to the event loop. */
 const BURST = 64
 const IN_FLIGHT_MAX = 100_000
 
@@ -56,7 +61,10 @@ class Run {
     return !this.sending || performance.now() >= this.drive.meter.endMs
   }
 
-  /** Sends one batch that was due at `dueMs`; `next` runs when it is settled, never synchronously for acks≠0. */
+  /**
+   * Sends one batch that was due at `dueMs`. `next` runs when the batch completes, and is never called synchronously
+   * unless acks=0.
+   */
   private fire(lane: Lane, dueMs: number, next: () => void): void {
     const { meter, ledger, arrivals } = this.drive
     const { source, sink } = lane
@@ -96,7 +104,7 @@ class Run {
     again()
   }
 
-  /** acks=0: as fast as the kernel takes it. */
+  /** Sends with acks=0, as fast as the kernel accepts data. */
   private pour(lane: Lane): void {
     const ignore = () => {}
     const burst = () => {
@@ -138,10 +146,10 @@ class Run {
   }
 }
 
-/** How long after the meter's end an answer or an arrival is still waited for; then it counts as none. */
+/** How long to wait for responses and arrivals after the measurement ends. Anything later counts as missing. */
 const LINGER_MS = 30_000
 
-/** Runs to the meter's end and until everything in flight is answered, has failed, or is given up. */
+/** Runs until the measurement ends and every in-flight request has completed, failed or timed out. */
 export const drive = (options: Drive): Effect.Effect<void> =>
   Effect.callback<void>((resume) => {
     const run = new Run(options, () => resume(Effect.void))

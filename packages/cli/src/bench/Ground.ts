@@ -1,7 +1,7 @@
 /**
- * The ground a run stands on: its topic, where the partitions end before it begins, and connections of its own.
+ * The setup of a benchmark run: its topic, the end offsets before the run, and its dedicated connections.
  *
- * A topic of the run's own is deleted when the scope closes, also after a failure or an interrupt.
+ * A topic that the run created is deleted when the scope closes, even after a failure or an interrupt.
  */
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
@@ -17,9 +17,9 @@ export interface Ground {
   readonly client: KafkaClient
   readonly topic: string
   readonly topicId: string
-  /** The topic existed before: it may hold records of others, and stays. */
+  /** Whether the topic existed before the run. If so, it may contain other records, and is not deleted. */
   readonly borrowed: boolean
-  /** Where each partition begins. */
+  /** The log start offset of each partition. */
   readonly firstOffsets: ReadonlyArray<number>
   /** End offset of each partition when the run began. */
   readonly startOffsets: ReadonlyArray<number>
@@ -33,7 +33,7 @@ export interface Lane {
   readonly source: BatchSource
 }
 
-/** Connections that are opened at the same time. */
+/** The number of connections that are opened concurrently. */
 const CONNECT_CONCURRENCY = 32
 
 export const prepareGround = (
@@ -50,7 +50,7 @@ export const prepareGround = (
         Effect.ignore(Admin.deleteTopic(client, name))
       )
     }
-    // Fresh each time: a cluster may need a moment until every partition has a leader.
+    // Each attempt fetches fresh metadata: the cluster may need a moment to elect a leader for every partition.
     const topic = yield* retrying(client.timeoutMs, () => client.topic(name, true))
     const partitions = topic.partitions.map((_, partition) => partition)
     const offsets = (timestamp: number) =>
@@ -62,7 +62,9 @@ export const prepareGround = (
     return { client, topic: name, topicId: topic.topicId, borrowed, firstOffsets, startOffsets }
   })
 
-/** `count` lanes over the partitions in turn, each on its own connection to its leader. */
+/**
+ * Opens `count` lanes, round-robin across the partitions. Each lane has its own connection to the partition's leader.
+ */
 export const openLanes = (
   ground: Ground,
   plan: Plan,

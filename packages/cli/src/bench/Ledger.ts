@@ -1,11 +1,12 @@
 /**
- * What each lane has sent and the broker has confirmed, held against what is read back.
+ * The ledger compares the records that each lane sent and the broker acknowledged with the records that are read back.
  *
- * A lane numbers its records from 0 and keeps to one partition, so its records must come back in order, each once. A
- * confirmed record that is missing is lost; one that was refused or never answered may be there or not.
+ * A lane numbers its records from 0 and writes to one partition, so its records must come back in order and exactly
+ * once. An acknowledged record that is missing is lost. A record that was rejected or got no response may or may not be
+ * there.
  */
 
-/** Half-open ranges of sequences whose fate is open. */
+/** A half-open range of sequence numbers whose outcome is unknown. */
 interface Range {
   readonly start: number
   readonly end: number
@@ -16,9 +17,9 @@ interface Lane {
   sent: number
   confirmed: number
   readonly open: Array<Range>
-  /** Highest base offset the broker has named. */
+  /** The highest base offset that the broker has returned. */
   lastBaseOffset: number
-  /** Next sequence that reading back expects. */
+  /** The next sequence number expected when reading back. */
   expected: number
   read: number
 }
@@ -60,7 +61,7 @@ export class Ledger {
     return this.lanes.length - 1
   }
 
-  /** The records [start, start + count) of a lane are stored, from `baseOffset` on (-1: not said). */
+  /** Records that the lane's next `count` records were acknowledged at `baseOffset` (-1 if unknown). */
   confirmed(lane: number, count: number, baseOffset: number): void {
     const entry = this.lanes[lane]!
     entry.sent += count
@@ -70,7 +71,7 @@ export class Ledger {
     entry.lastBaseOffset = baseOffset
   }
 
-  /** Their fate is open: refused, or no answer. */
+  /** Records a range whose outcome is unknown, because it was rejected or got no response. */
   unconfirmed(lane: number, start: number, count: number): void {
     const entry = this.lanes[lane]!
     entry.sent += count
@@ -81,7 +82,7 @@ export class Ledger {
     return this.lanes.reduce((sum, lane) => sum + lane.confirmed, 0)
   }
 
-  /** A record that was read back, in the order of its partition. */
+  /** Checks a record that was read back. Call it in partition order. */
   readBack(partition: number, tag: number, laneIndex: number, sequence: number, intact: boolean): void {
     const lane = this.lanes[laneIndex]
     if (tag !== this.tag || lane === undefined) {
@@ -96,7 +97,7 @@ export class Ledger {
       return
     }
     if (sequence < lane.expected) {
-      // Seen already, or overtaken by a later one: the two look the same from here unless it was counted as lost.
+      // The record is a duplicate, unless it was skipped earlier and counted as lost: then it was reordered.
       if (this.wasSkipped(lane, sequence)) this.reordered++
       else this.duplicated++
       return
@@ -124,12 +125,12 @@ export class Ledger {
     return true
   }
 
-  /** A value that is none of a benchmark's. */
+  /** Counts a value that is not a benchmark record. */
   alien(): void {
     this.foreign++
   }
 
-  /** After everything was read. */
+  /** Returns the findings. Call it after everything has been read back. */
   findings(): Findings {
     for (const lane of this.lanes) {
       for (let missing = lane.expected; missing < lane.sent; missing++) this.skip(lane, missing)

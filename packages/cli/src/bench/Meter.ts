@@ -1,8 +1,8 @@
 /**
- * Counts and latencies of a run: everything since the measuring began, and what is new since the last progress line.
+ * The counts and latencies of a run, both since the measurement began and since the last progress line.
  *
- * Latencies are microseconds in an HDR histogram with three significant digits: percentiles to p99.9 are exact to 0.1 %.
- * The clock is `performance.now()`, monotonic.
+ * Latencies are recorded in microseconds, in an HDR histogram with three significant digits, so percentiles up to p99.9
+ * are accurate to 0.1%. The clock is the monotonic `performance.now()`.
  */
 
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
@@ -74,7 +74,7 @@ class Counts {
 export class Meter {
   readonly warmUpEndMs: number
   readonly endMs: number
-  /** Sentence → how often; the first twenty kinds. */
+  /** The count of each error message, for the first 20 distinct messages. */
   readonly problems = new Map<string, number>()
   private readonly total: Counts
   private recent: Counts
@@ -86,7 +86,7 @@ export class Meter {
     this.recent = new Counts(startMs)
   }
 
-  /** An answer that came at `nowMs` to what was sent, or was due, at `fromMs`. */
+  /** Records a response that arrived at `nowMs` for a request that was sent, or was due, at `fromMs`. */
   done(fromMs: number, nowMs: number, records: number, bytes: number): void {
     const micros = Math.min(Math.max(1, Math.round((nowMs - fromMs) * 1_000)), MICROS_MAX)
     this.recent.requests++
@@ -97,7 +97,7 @@ export class Meter {
     this.total.requests++
     this.total.records += records
     this.total.bytes += bytes
-    // What was sent before the measuring began also waited on the warm-up's work.
+    // A request sent before the measurement began also waited for warm-up work, so its latency is not recorded.
     if (fromMs >= this.warmUpEndMs) this.total.latencies.recordValue(micros)
   }
 
@@ -108,7 +108,7 @@ export class Meter {
     if (known !== undefined || this.problems.size < 20) this.problems.set(error.message, (known ?? 0) + 1)
   }
 
-  /** What happened since the last call. */
+  /** Returns the counts since the last call. */
   progress(nowMs: number): Window {
     const window = this.recent.window(nowMs)
     this.recent = new Counts(nowMs)

@@ -1,5 +1,5 @@
 /**
- * The four things a benchmark measures. Each runs on a prepared ground until the meter's end.
+ * The four benchmark modes. Each runs on a prepared topic until the measurement ends.
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -23,7 +23,7 @@ export interface Field {
   readonly ground: Ground
   readonly plan: Plan
   readonly ledger: Ledger
-  /** Made when everything is connected, so that connecting is not measured. */
+  /** Starts the measurement. It is called once all connections are open, so that connecting is not measured. */
   readonly startMeter: () => Meter
 }
 
@@ -34,7 +34,7 @@ export const produce = (field: Field): Effect.Effect<void, ClientError, Scope.Sc
     yield* drive({ lanes, meter: field.startMeter(), ledger, rate: plan.rate, unanswered: plan.acks === 0 })
   })
 
-/** Send to arrival: a consumer waits at the end of each partition, and tells the lane of what has come. */
+/** Measures end-to-end latency. A consumer tails each partition and notifies the lane of each batch that arrives. */
 export const roundTrip = (field: Field): Effect.Effect<void, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
     const { ground, plan, ledger } = field
@@ -71,7 +71,7 @@ export const roundTrip = (field: Field): Effect.Effect<void, ClientError, Scope.
       unanswered: plan.acks === 0,
       arrivals
     })
-    // A tail never ends by itself: when one fails, nothing arrives any more.
+    // A tailing consumer ends only by failing, and then nothing more arrives.
     yield* Effect.raceAllFirst([send, ...tails.map(Fiber.join)])
   })
 
@@ -104,7 +104,7 @@ const tail = (
     }
   })
 
-/** Every connection reads its partition from where the run began to its end, again and again. */
+/** Measures fetch throughput. Each connection reads its partition from start to end, repeatedly. */
 export const consume = (field: Field): Effect.Effect<void, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
     const { ground, plan, ledger } = field
@@ -125,7 +125,7 @@ export const consume = (field: Field): Effect.Effect<void, ClientError, Scope.Sc
     })
   })
 
-/** What a preloaded batch holds at most, whatever the plan's batch size: reading is what is measured. */
+/** The size of a preloaded batch, unless the plan's batches are larger. This mode measures reading, not writing. */
 const PRELOAD_BATCH_BYTES = 64 * 1024
 
 const preload = (ground: Ground, plan: Plan, ledger: Ledger): Effect.Effect<void, ClientError, Scope.Scope> =>
@@ -172,12 +172,12 @@ const readAgain = (
       const { records, highWatermark } = answer.success
       const counted = countRecords(records, offset)
       meter.done(sentMs, performance.now(), counted.records, records.length)
-      // At the end a fetch would wait for more: from the beginning again.
+      // At the end of the log a fetch would wait for new records, so start over.
       offset = counted.records === 0 || counted.next >= highWatermark ? start : counted.next
     }
   })
 
-/** Headers only: the records are checked when they are read back. */
+/** Counts records from the batch headers only. The records themselves are verified when they are read back. */
 function countRecords(bytes: Uint8Array, offset: number): { readonly records: number; readonly next: number } {
   let records = 0
   let next = offset
@@ -193,7 +193,7 @@ function countRecords(bytes: Uint8Array, offset: number): { readonly records: nu
   return { records, next }
 }
 
-/** Metadata of the run's topic, each answer checked for all partitions with a leader. */
+/** Measures Metadata requests for the run's topic. Each response must list all partitions, each with a leader. */
 export const metadata = (field: Field): Effect.Effect<void, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
     const { ground, plan } = field
@@ -227,6 +227,6 @@ const ask = (ground: Ground, connection: Connection, meter: Meter): Effect.Effec
         topic.partitions.length === partitions &&
         topic.partitions.every((partition) => partition.leaderId >= 0)
       if (complete) meter.done(sentMs, performance.now(), 0, 0)
-      else meter.failed(clientError("protocol", `Metadata of ${ground.topic} is not complete.`))
+      else meter.failed(clientError("protocol", `The metadata of ${ground.topic} is incomplete.`))
     }
   })

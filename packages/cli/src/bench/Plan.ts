@@ -1,5 +1,5 @@
 /**
- * What a benchmark run is to do, read from the command line and checked before anything is connected.
+ * The plan of a benchmark run. It is read from the command line and validated before connecting.
  */
 import type { Acks } from "@chronik-effect/server/client/kafka/Produce.ts"
 import type { Parsed } from "../args/Command.ts"
@@ -29,7 +29,7 @@ export interface Plan {
   readonly batchRecords: number
   readonly partitions: number
   readonly replicationFactor: number | undefined
-  /** Undefined: a topic of the run's own. */
+  /** An existing topic, or undefined if the run creates its own. */
   readonly topic: string | undefined
   readonly durationMs: number
   readonly warmUpMs: number
@@ -38,7 +38,7 @@ export interface Plan {
   readonly compression: (typeof CODECS)[number]
   /** Kafka's codec id of `compression`. */
   readonly codec: 0 | 1 | 2 | 3 | 4
-  /** Records a second over all connections; undefined is a closed loop. */
+  /** Records per second across all connections, or undefined for a closed loop. */
   readonly rate: number | undefined
   readonly key: KeyPattern
   readonly payload: Payload
@@ -47,7 +47,7 @@ export interface Plan {
   readonly seed: number
 }
 
-/** Kafka's default limit of a request, minus the room for its other fields. */
+/** Kafka's default request size limit. The request's other fields also count toward it. */
 const BATCH_BYTES_MAX = 100 * 1024 * 1024
 
 export function readPlan(parsed: Parsed): Plan {
@@ -60,21 +60,21 @@ export function readPlan(parsed: Parsed): Plan {
     const given = text(name) ?? String(fallback)
     const value = Number(given)
     if (!(value >= min && value <= 86_400))
-      throw usage(`--${name} is "${given}", but it is seconds from ${min} to 86400.`)
+      throw usage(`--${name} must be a number of seconds from ${min} to 86400, but is "${given}".`)
     return value * 1_000
   }
   const codecName = readChoice(text("compression") ?? "none", "--compression", CODECS)
   const acks = readChoice(text("acks") === "-1" ? "all" : (text("acks") ?? "all"), "--acks", ACKS)
   const idempotent = text("idempotent") === "true"
   if (idempotent && acks !== "all")
-    throw usage("--idempotent needs --acks all: without its answer a batch cannot be numbered.")
+    throw usage("--idempotent requires --acks all, because sequence numbers depend on acknowledgments.")
   const rate = text("rate")
   const plan: Plan = {
     modes: (text("mode") ?? "produce").split(",").map((mode) => readChoice(mode, "--mode", MODES)),
     concurrency: int("concurrency", 64, 1, 10_000, "a number of connections"),
     recordBytes: int("record-size", 1_024, VALUE_BYTES_MIN, BATCH_BYTES_MAX, "the size of a record's value"),
     batchRecords: int("batch-size", 1, 1, 1_000_000, "a number of records"),
-    partitions: int("partitions", 16, 1, 100_000, "a count of partitions"),
+    partitions: int("partitions", 16, 1, 100_000, "a number of partitions"),
     replicationFactor:
       text("replication-factor") === undefined
         ? undefined
@@ -95,7 +95,7 @@ export function readPlan(parsed: Parsed): Plan {
   }
   if (plan.recordBytes * plan.batchRecords > BATCH_BYTES_MAX) {
     throw usage(
-      `--record-size ${plan.recordBytes} times --batch-size ${plan.batchRecords} is more than ${BATCH_BYTES_MAX} bytes: no broker takes such a request.`
+      `--record-size ${plan.recordBytes} times --batch-size ${plan.batchRecords} exceeds the request size ` + `limit of ${BATCH_BYTES_MAX} bytes. Lower one of them.`
     )
   }
   return plan
@@ -109,9 +109,9 @@ function readKey(text: string): KeyPattern {
   if (head === "random") {
     return {
       kind: "random",
-      distinct: readInt(text.slice(colon + 1), "The number of keys of --key", 1, 1_000_000_000, "a count of keys")
+      distinct: readInt(text.slice(colon + 1), "The key count in --key", 1, 1_000_000_000, "a number of keys")
     }
   }
   if (head === "fixed" && colon + 1 < text.length) return { kind: "fixed", text: text.slice(colon + 1) }
-  throw usage(`--key is "${text}", but it is none, sequence, random, random:1000 or fixed:some-text.`)
+  throw usage(`--key must be none, sequence, random, random:N or fixed:TEXT, but is "${text}".`)
 }

@@ -1,5 +1,5 @@
 /**
- * A run's result as a table, as JSON and as CSV.
+ * Formats the results of a benchmark run as a table, JSON or CSV.
  */
 import { type Column, renderTable } from "../render/table.ts"
 import type { Findings } from "./Ledger.ts"
@@ -9,10 +9,10 @@ import type { Mode, Plan } from "./Plan.ts"
 export interface ModeResult {
   readonly mode: Mode
   readonly window: Window
-  /** Absent where nothing is written: mode metadata checks its answers instead. */
+  /** Undefined in metadata mode, which writes nothing and checks its responses instead. */
   readonly findings: Findings | undefined
   readonly problems: ReadonlyMap<string, number>
-  /** Why the records could not be read back; then nothing is known of them. */
+  /** Why the records could not be read back. If this is set, they are unverified. */
   readonly unread: string | undefined
 }
 
@@ -56,7 +56,7 @@ export function renderResults(results: ReadonlyArray<ModeResult>): string {
   return renderTable(columns, rows)
 }
 
-/** Sound: nothing failed and nothing is off. */
+/** Returns whether the run had no errors and passed verification. */
 export const isSound = (result: ModeResult): boolean =>
   result.window.errors === 0 && result.findings?.ok !== false && result.unread === undefined
 
@@ -69,7 +69,7 @@ const verdict = ({ findings, unread }: ModeResult): string =>
         ? `${whole(findings.read)} ok`
         : "FAILED"
 
-/** What is wrong, a line each; empty for a sound result. */
+/** Returns one line per problem, or no lines if the run passed. */
 export function complaints(result: ModeResult): ReadonlyArray<string> {
   const lines = [...result.problems].map(([sentence, count]) => `${result.mode}: ${whole(count)} × ${sentence}`)
   const { findings, unread } = result
@@ -77,12 +77,12 @@ export function complaints(result: ModeResult): ReadonlyArray<string> {
   if (findings === undefined || findings.ok) return lines
   const off: ReadonlyArray<readonly [number, string]> = [
     [findings.lost, "acknowledged records are missing"],
-    [findings.duplicated, "records are there twice"],
+    [findings.duplicated, "records are duplicated"],
     [findings.reordered, "records are out of order"],
     [findings.corrupt, "records have a wrong checksum"],
-    [findings.misplaced, "records are in a wrong partition"],
-    [findings.offsetsOff, "answers named an offset that does not rise"],
-    [findings.foreign, "records are not of this run"]
+    [findings.misplaced, "records are in the wrong partition"],
+    [findings.offsetsOff, "responses returned an offset that did not increase"],
+    [findings.foreign, "records are not from this run"]
   ]
   for (const [count, what] of off) if (count > 0) lines.push(`${result.mode}: ${whole(count)} ${what}`)
   return lines
