@@ -1,8 +1,8 @@
 /**
- * A node among its peers: the layers of `Layers.ts` with a shared metadata log, a machine in charge of each partition, and a
- * controller on whichever node leads that log.
+ * A node in a cluster: the layers of `Layers.ts` plus a replicated metadata log, a replica state machine per partition,
+ * and a controller on the node that leads the metadata log.
  *
- * Loaded only where peers are configured: a node on its own needs none of it.
+ * This module is loaded only if peers are configured. A standalone node needs none of it.
  */
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
 import { isMember, maySend } from "@chronik-effect/core/node/Membership.ts"
@@ -44,7 +44,7 @@ import { start } from "./Standalone.ts"
 import { nodePrincipal } from "./security/NodeLogin.ts"
 import { PartitionStores } from "./storage/log/PartitionStores.ts"
 
-/** The port for the others, and connections to each of them. */
+/** The peer port, and a connection to each peer. */
 const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) => {
   const port = config.peerPort ?? peers.find(({ node }) => node === config.nodeId)?.port ?? 0
   const Links = Layer.unwrap(
@@ -74,7 +74,7 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
   )
 }
 
-/** The metadata log with its other participants. */
+/** The metadata log, replicated across the nodes. */
 const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) => {
   const directory = directoryOf(config)
   const Shared = Layer.unwrap(
@@ -124,7 +124,7 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
   )
 }
 
-/** Partitions with their machines, which hear their like on other nodes. */
+/** The partitions with their replica state machines, which receive messages from the replicas on other nodes. */
 const Replicas = Layer.unwrap(Effect.map(ClusterHost, Partitions.layerReplicated)).pipe(
   Layer.tap((context) =>
     Effect.gen(function* () {
@@ -135,14 +135,14 @@ const Replicas = Layer.unwrap(Effect.map(ClusterHost, Partitions.layerReplicated
   )
 )
 
-/** What whoever runs the node needs of its life in the cluster. */
+/** The parts of the broker lifecycle that the code running the node needs. */
 export interface Life {
-  /** Lets the leaderships go; nothing until the node takes part. */
+  /** Transfers the node's leaderships. Does nothing until the node has joined the cluster. */
   leave: (timeoutMs: number) => Effect.Effect<void>
   readonly refused: Deferred.Deferred<string>
 }
 
-/** For the handlers, which know nothing of a node's life. */
+/** Lets the handlers send requests to the controller without depending on the broker lifecycle. */
 const Orders = Layer.effect(
   ControllerOrders,
   Effect.map(NodeLife, ({ order }) => ControllerOrders.of({ order }))
@@ -150,10 +150,13 @@ const Orders = Layer.effect(
 
 export const makeLife = (): Life => ({ leave: () => Effect.void, refused: Deferred.makeUnsafe<string>() })
 
-/** Of a stop's time, for handing over. */
+/** The part of a shutdown that may be spent on leadership transfers. */
 const LEAVE_MS = 1_000
 
-/** Its clients would go round in circles: a broker that does not lead a partition sends them to the same address again. */
+/**
+ * Warns if nodes advertise the same address. Clients would loop: a broker that does not lead a partition redirects them
+ * to that address again.
+ */
 const warnOfSharedAddresses = Effect.fnUntraced(function* ({ nodeId, listeners }: NodeConfigShape) {
   const { image } = yield* MetadataStore
   for (const { name } of listeners) {
@@ -161,7 +164,7 @@ const warnOfSharedAddresses = Effect.fnUntraced(function* ({ nodeId, listeners }
     for (const { address, nodes } of sharedAddresses(brokers)) {
       if (!nodes.includes(nodeId)) continue
       yield* Effect.logWarning(
-        `Clients of ${name} are told to connect to ${address} for each of the nodes ${nodes.join(", ")}: what is meant for one reaches another. Give each an address of its own, with --advertised-addr or the listener's advertised=.`
+        `Nodes ${nodes.join(", ")} all advertise ${address} on listener ${name}, so clients will reach the ` + "wrong node. Give each node its own address with --advertised-addr or the listener's advertised= " + "option."
       )
     }
   }
@@ -169,13 +172,13 @@ const warnOfSharedAddresses = Effect.fnUntraced(function* ({ nodeId, listeners }
 
 const layerRegistration = (config: NodeConfigShape, life: Life) => {
   const directory = directoryOf(config)
-  /** This directory is never started again. */
+  /** Marks the data directory so that no node starts on it again. */
   const noted = <E>(mark: { readonly refused: true } | { readonly removed: true }, error: E) =>
     Effect.gen(function* () {
       const { clusterId } = yield* Formation
-      // The node ends in any case: nothing else would end one that the cluster no longer talks to.
+      // The node stops even if this fails: nothing else would stop a node that the cluster no longer talks to.
       yield* Effect.catch(writeClusterFile(directory, { clusterId, voters: [], ...mark }), ({ message }) =>
-        Effect.logWarning(`${directory} must not be started again, and that cannot be noted in it. ${message}`)
+        Effect.logWarning(`Cannot mark ${directory} as unusable. Do not start a node on it again. ${message}`)
       )
       return error
     })
@@ -193,7 +196,7 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
         Effect.andThen(node.removed, removed),
         history.forked
       ])
-      // A disk that fails now fails the start: nobody would ever hear of this node.
+      // A disk failure at this point fails the start. Otherwise the node would wait forever to register.
       const unwanted = yield* Effect.raceAllFirst([
         Effect.as(explainLongStart(config, node.registered), undefined),
         ended,
@@ -210,14 +213,14 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
       yield* beginSettling
       yield* followRefills(directory)
       yield* supervise(
-        { name: "membership", waits: { deferred: "a refusal by the cluster" }, restart: "never" },
+        { name: "membership", waits: { deferred: "rejection by the cluster" }, restart: "never" },
         Effect.map(ended, (error) => Deferred.doneUnsafe(life.refused, Exit.succeed(error.message)))
       )
     })
   ).pipe(Layer.provideMerge(Orders), Layer.provideMerge(layerTransactionPeers), Layer.provideMerge(NodeLife.layer))
 }
 
-/** What the other members may call over the peer port. */
+/** The services that other members can call over the peer port. */
 const TunnelServices = Layer.effectDiscard(
   Effect.gen(function* () {
     const { connectInside } = yield* KafkaListener
@@ -234,7 +237,7 @@ const TunnelServices = Layer.effectDiscard(
   })
 )
 
-/** Builds a layer that may be built again: if that fails, all of its parts are closed first. */
+/** Builds a layer so that the build can be retried: on failure, all of its parts are closed first. */
 const buildAnew = <A, E, R>(layer: Layer.Layer<A, E, R>) =>
   Effect.flatMap(Effect.flatMap(Effect.scope, Scope.fork), (scope) =>
     Effect.onError(Layer.buildWithScope(Layer.fresh(layer), scope), (cause) =>
@@ -242,7 +245,7 @@ const buildAnew = <A, E, R>(layer: Layer.Layer<A, E, R>) =>
     )
   )
 
-/** A node among its peers under the configuration that is provided. If its files are damaged, it starts once more without them. */
+/** A cluster node with the given configuration. If its files are damaged, it starts a second time without them. */
 export const layerAmong = (config: NodeConfigShape, life: Life, ground: Ground = groundOf(config)) => {
   const peers = config.peers ?? []
   const directory = directoryOf(config)
@@ -265,7 +268,7 @@ export const layerAmong = (config: NodeConfigShape, life: Life, ground: Ground =
   )
 }
 
-/** A whole node of a cluster as a layer; it serves when the layer is built. */
+/** A complete cluster node as a layer. It accepts clients once the layer is built. */
 const layer = (values: Partial<NodeConfigValues>, life: Life) =>
   Layer.unwrap(Effect.map(NodeConfig, (config) => layerAmong(config, life))).pipe(
     Layer.provideMerge(NodeConfig.layer(values)),
@@ -279,7 +282,7 @@ export const startCluster = async (values: NodeConfigValues): Promise<RunningNod
   return {
     ...node,
     failed: Promise.race([node.failed, Effect.runPromise(Deferred.await(life.refused))]),
-    // Clients find the new leaders while the old one still answers them.
+    // Leadership is transferred first, so that clients find the new leaders while the old leader still responds.
     close: () => (closing ??= Effect.runPromise(life.leave(LEAVE_MS)).then(node.close))
   }
 }

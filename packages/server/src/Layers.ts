@@ -52,24 +52,24 @@ import * as Settler from "./storage/settling/Settler.ts"
 import { Wal, type WalOptions } from "./storage/wal/Wal.ts"
 import * as WalLayer from "./storage/wal/WalLayer.ts"
 
-/** Part of a stop's second that may go into waiting for answers in flight. */
+/** The part of the one-second shutdown that may be spent waiting for in-flight responses. */
 const DRAIN_MS = 300
-/** Of the memory: recently written data of this size is taken to be in the page cache. */
+/** The fraction of memory that is assumed to hold recently written data in the page cache. */
 const WARM_SHARE = 1 / 4
-/** Of the memory, for the sequences of idempotent producers. */
+/** The fraction of memory for the sequence numbers of idempotent producers. */
 const PRODUCERS_SHARE = 1 / 8
-/** The metadata log's, and one for the registration. */
+/** The WAL blocks needed at startup: those of the metadata log, plus one for the registration. */
 const WAL_START_BLOCKS = START_BLOCKS + 1
-/** Where an ephemeral node's files lie on its memory disk. */
+/** The data directory of an ephemeral node on its in-memory disk. */
 const MEMORY_DIRECTORY = "/ephemeral"
 
-/** What the start knows when it is done. */
+/** The result of a completed start. */
 export class Started extends Context.Service<
   Started,
   { readonly report: (readyMs: number) => StartReport; readonly failure: Effect.Effect<string> }
 >()("chronik/Started") {}
 
-/** Between the floors: who is told when the WAL has made something durable, and when a segment is sealed. */
+/** Wires the layers together: notifies them when the WAL has made data durable and when it seals a segment. */
 const Connections = Layer.effectDiscard(
   Effect.gen(function* () {
     const proposer = yield* BatchProposer.BatchProposer
@@ -77,7 +77,7 @@ const Connections = Layer.effectDiscard(
     const settler = yield* Settler.Settler
     const metadata = yield* MetadataStore
     proposer.register(METADATA_STREAM, { durable: log.durable, failed: log.failed })
-    // With peers the log has begun to write before.
+    // In a cluster, the metadata log has already started writing.
     log.durable()
     proposer.onSealed(log.sealed)
     proposer.onSealed(settler.sealed)
@@ -85,7 +85,7 @@ const Connections = Layer.effectDiscard(
   })
 )
 
-/** What an older version has written becomes what this one writes, before anybody is served. */
+/** Migrates the files of an older version to the current format before any client is served. */
 const layerMigration = (directory: string) =>
   Layer.effectDiscard(Effect.flatMap(NodeIdentity, (identity) => migrate(directory, identity, DIRECTORY_STEPS)))
 
@@ -146,17 +146,16 @@ const makeStarted = Effect.gen(function* () {
   })
 })
 
-/** Said once, when the start has made and renamed files already. */
+/** Warns once if directories cannot be synced. It runs after the start has created and renamed files. */
 const warnOfDirectories = Effect.suspend(() => {
   const directory = directoryWithoutSync()
   if (directory === undefined) return Effect.void
   return Effect.logWarning(
-    `The file system of ${directory} cannot sync directories: a power cut may lose files that were just made, a kill does not. ` +
-      "A disk of the machine itself, or a named volume, has no such gap."
+    `The file system of ${directory} cannot sync directories, so a power loss may lose newly created files. ` + "Killing the process is safe. Use a local disk or a named volume to avoid this."
   )
 })
 
-/** The cleaner under the broker's configs of the moment. */
+/** The log cleaner, with the current broker configs. */
 const Cleaning = Layer.unwrap(
   Effect.map(MetadataStore, (metadata) =>
     LogCleaner.layer({
@@ -189,7 +188,7 @@ const Scrubbing = Layer.unwrap(
   )
 )
 
-/** The port, opened last, under the broker's configs of the moment. */
+/** The Kafka listener, with the current broker configs. It is opened last. */
 const layerListener = ({ broker, listeners }: NodeConfigShape, descriptors: DescriptorShares | undefined) =>
   Layer.unwrap(
     Effect.map(MetadataStore, (metadata) =>
@@ -205,7 +204,7 @@ const layerListener = ({ broker, listeners }: NodeConfigShape, descriptors: Desc
     )
   )
 
-/** Node's TLS is loaded only where a listener speaks it. */
+/** Binds the Kafka ports. Node's TLS module is loaded only if a listener uses TLS. */
 const layerPort = (config: NodeConfigShape) => {
   const backlog = config.broker.integer("socket.listen.backlog.size")
   const withTls = config.listeners.filter(({ protocol }) => usesTls(protocol))
@@ -217,7 +216,7 @@ const layerPort = (config: NodeConfigShape) => {
   )
 }
 
-/** Loaded only where clients log in. */
+/** SASL authentication, loaded only if a listener uses it. */
 const layerDoorkeeping = (config: NodeConfigShape) =>
   config.listeners.some(({ protocol }) => usesSasl(protocol))
     ? Layer.unwrap(
@@ -228,11 +227,11 @@ const layerDoorkeeping = (config: NodeConfigShape) =>
       )
     : Layer.empty
 
-/** Where the node's files lie. */
+/** Returns the directory of the node's files. */
 export const directoryOf = (config: NodeConfigShape): string =>
   config.durability === "ephemeral" ? MEMORY_DIRECTORY : config.dataDir
 
-/** All partitions are open: what is left of others goes, and the settler begins. */
+/** Deletes the leftovers of unassigned partitions and starts the flusher. All partitions must be open. */
 export const beginSettling = Effect.gen(function* () {
   const metadata = yield* MetadataStore
   const stores = yield* PartitionStores.PartitionStores
@@ -248,16 +247,16 @@ export const beginSettling = Effect.gen(function* () {
   settler.begin()
 })
 
-/** What a node stands on: this machine, unless a simulation brings another. */
+/** The platform that a node runs on: this host, unless a simulation supplies another. */
 export interface Ground {
   readonly disk: Layer.Layer<Disk>
-  /** Whether somebody else could be in the directory. */
+  /** Whether to lock the data directory, because another process could use it. */
   readonly locks: boolean
   readonly memoryBytes: number
   readonly descriptors: DescriptorShares | undefined
-  /** Other sizes than the usual ones, for logs that are small. */
+  /** Overrides of the WAL's sizes, for small logs. */
   readonly wal?: Partial<Omit<WalOptions, "directory" | "durability" | "startBlocks" | "lockLost">>
-  /** From which size on batches go straight into files, where others than the usual ones are large. */
+  /** Overrides the batch size at which batches are written directly to segment files. */
   readonly placedBytesMin?: number
 }
 
@@ -295,7 +294,7 @@ const layerWal = (config: NodeConfigShape, ground: Ground) =>
         durability: config.durability,
         startBlocks: WAL_START_BLOCKS,
         stallMs: config.broker.integer("disk.stall.timeout.ms"),
-        // Without fsync, a power cut keeps any part of the last writes.
+        // Without fsync, a power loss may keep any subset of the last writes.
         expectedEnd: isDurable ? expectedEnd : undefined,
         lockLost
       })
@@ -305,14 +304,14 @@ const layerWal = (config: NodeConfigShape, ground: Ground) =>
     })
   )
 
-/** Who answers on it is loaded with the first connection. */
+/** The admin port. Its server is loaded on the first connection. */
 const layerAdminPort = ({ admin }: NodeConfigShape, door: Door) =>
   AdminPort.layer(async () => {
     const { makeAdminServer } = await import("./admin/AdminServer.ts")
     return makeAdminServer(typeof admin === "object" ? admin : {}, door)
   })
 
-/** Operators may look in as soon as clients are served, until the node stops. */
+/** Makes the node's services available to the admin port, from the moment clients are served until the node stops. */
 const layerOpenDoor = (door: Door) =>
   Layer.effectDiscard(
     Effect.gen(function* () {
@@ -327,21 +326,24 @@ const layerOpenDoor = (door: Door) =>
     })
   )
 
-/** What it needs is loaded only where a collector is configured. */
+/** The OTLP exporter, loaded only if a collector is configured. */
 const layerOtlp = ({ otlp }: NodeConfigShape) =>
   otlp === undefined
     ? Layer.empty
     : Layer.unwrap(Effect.promise(async () => (await import("./admin/otlp/Otlp.ts")).layerOtlp(otlp)))
 
-/** What is different with and without peers. */
+/** The layers that differ between a standalone node and a cluster node. */
 export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR> {
   readonly Metadata: Layer.Layer<MetadataLog | MetadataStore | OM, EM, RM>
   readonly Replicas: Layer.Layer<Partitions.Partitions, EP, RP>
-  /** Complete when the cluster knows this start of the node, and everything before that is applied. */
+  /** Completes when the cluster has registered this incarnation of the node, and all earlier metadata is applied. */
   readonly Registration: Layer.Layer<OR, ER, RR>
 }
 
-/** References, so that every fiber and floor of this node writes into the node's own. */
+/**
+ * The node's observability state. These are context references, so that every fiber and layer writes to its own node's
+ * instance.
+ */
 const Observed = Layer.mergeAll(
   Layer.sync(Measures, () => new MeasureSet()),
   Layer.sync(Fibers, () => new FiberRegistry()),
@@ -356,7 +358,7 @@ const Observed = Layer.mergeAll(
   )
 )
 
-/** Who coordinates groups and transactions. */
+/** The group and transaction coordinators. */
 const Coordinators = layerTransactionAnswers.pipe(
   Layer.provideMerge(TransactionEnrolment.layer),
   Layer.provideMerge(TransactionCoordinator.layer),
@@ -364,7 +366,7 @@ const Coordinators = layerTransactionAnswers.pipe(
   Layer.provideMerge(Layer.merge(GroupCoordinator.layer, ProducerIds.layer))
 )
 
-/** Everything but the configuration. */
+/** All layers of a node except its configuration. */
 export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
   config: NodeConfigShape,
   { Metadata, Replicas, Registration }: NodeParts<OM, EM, RM, EP, RP, OR, ER, RR>,

@@ -1,5 +1,6 @@
 /**
- * A node on its own, and how any node is started by callers outside of Effect. What both kinds are made of is in `Layers.ts`.
+ * A standalone node, and the function that starts any node from outside Effect. `Layers.ts` has the layers that
+ * standalone and cluster nodes share.
  */
 
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -20,14 +21,17 @@ import * as Partitions from "./replication/Partitions.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
 import { Wal } from "./storage/wal/Wal.ts"
 
-/** The metadata does not take this node: its data directory is older than what the cluster has seen of it. */
+/** The metadata rejects this node: its data directory is older than the state that the cluster has seen from it. */
 class RegistrationRefused extends Data.TaggedError("RegistrationRefused")<{ readonly reason: string }> {
   override get message() {
-    return `The node cannot register: ${this.reason} A restored old data directory must be formatted anew.`
+    return `The node cannot register: ${this.reason} A data directory restored from an old copy must be reformatted.`
   }
 }
 
-/** Registers this start of the node, then lets the settler and the sweep of orphans begin: all partitions are open. */
+/**
+ * Registers this incarnation of the node. All partitions are then open, so it starts the flusher and the cleanup of
+ * orphaned files.
+ */
 const Registration = Layer.effectDiscard(
   Effect.gen(function* () {
     const config = yield* NodeConfig
@@ -35,7 +39,7 @@ const Registration = Layer.effectDiscard(
     const identity = yield* NodeIdentity
     const metadata = yield* MetadataStore
     yield* Partitions.Partitions
-    // However long the machine or its disk stand still: nobody is there who would try again.
+    // No timeout, however long the host or its disk stalls: nothing would retry the proposal.
     const propose = (command: Command) => metadata.propose(command, Number.POSITIVE_INFINITY)
     const registered = yield* propose({
       _tag: "RegisterNode",
@@ -47,14 +51,14 @@ const Registration = Layer.effectDiscard(
     })
     if (registered._tag === "Rejected") return yield* new RegistrationRefused({ reason: registered.message })
     if (config.durability === "unsafe-no-fsync" && !(yield* Wal).recovered.cleanStop) {
-      // What was acknowledged may be gone: with a new epoch clients find out that the log was cut.
+      // Acknowledged records may be lost. A new leader epoch lets clients detect that the log was truncated.
       yield* Effect.forEach(decideElectionsAfterRestart(metadata.image(), config.nodeId), propose)
     }
     yield* beginSettling
   })
 )
 
-/** The metadata, and with it the configs, which name the addresses that this node really has. */
+/** The metadata store. Its broker configs report the addresses that this node has actually bound. */
 const layerMetadata = (directory: string) =>
   Layer.unwrap(
     Effect.gen(function* () {
@@ -68,21 +72,21 @@ const layerMetadata = (directory: string) =>
     })
   )
 
-/** A node on its own under the configuration that is provided. */
+/** A standalone node with the given configuration. */
 export const layerAlone = (config: NodeConfigShape, ground?: Ground) =>
   layerNode(config, { Metadata: layerMetadata(directoryOf(config)), Replicas: Partitions.layer, Registration }, ground)
 
-/** A whole node as a layer; it serves when the layer is built. */
+/** A complete standalone node as a layer. It accepts clients once the layer is built. */
 export const layer = (values: Partial<NodeConfigValues>) =>
   Layer.unwrap(Effect.map(NodeConfig, (config) => layerAlone(config))).pipe(
     Layer.provideMerge(NodeConfig.layer(values)),
     Layer.provide(layerLogging({ logFormat: values.logFormat ?? "pretty", logLevel: values.logLevel ?? "info" }))
   )
 
-/** Starts a node for callers outside of Effect. Rejects with the typed error that stopped the start. */
+/** Starts a node from outside Effect. Rejects with the typed error that failed the start. */
 export const startStandalone = (values: NodeConfigValues): Promise<RunningNode> => start(values, layer(values))
 
-/** Builds a node's layer in a scope of its own. */
+/** Builds a node's layer in its own scope. */
 export const start = async <E>(values: NodeConfigValues, node: Layer.Layer<Started, E>): Promise<RunningNode> => {
   const startedAt = values.durability === "ephemeral" ? monotonicMicros() / 1000 : 0
   const scope = Scope.makeUnsafe()

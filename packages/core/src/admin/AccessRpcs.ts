@@ -1,4 +1,4 @@
-/** Who can log in, and who may do what. The words are those of `acl list --json`. */
+/** Admin calls for users and ACLs. The enum values match those of `acl list --json`. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
@@ -8,7 +8,7 @@ export const Users = Rpc.make("Users", {
   error: AdminError
 })
 
-/** Adds the user, or gives one that is there another password. */
+/** Creates a user, or changes the password of an existing user. */
 export const SetPassword = Rpc.make("SetPassword", {
   payload: { user: Schema.String, password: Schema.String },
   error: AdminError
@@ -17,7 +17,7 @@ export const SetPassword = Rpc.make("SetPassword", {
 export const DeleteUser = Rpc.make("DeleteUser", { payload: { user: Schema.String }, error: AdminError })
 
 const action = {
-  /** `User:alice`. */
+  /** A principal such as `User:alice`. */
   principal: Schema.String,
   operation: Schema.Literals([
     "all",
@@ -44,7 +44,7 @@ const patternType = Schema.Literals(["literal", "prefixed"])
 export const AclView = Schema.Struct({ ...action, permission, patternType, host: Schema.String })
 export type AclView = typeof AclView.Type
 
-/** Unless it says otherwise it allows, by the literal name, from every host. */
+/** An ACL in a request. By default it allows the operation, matches the literal name, and applies to every host. */
 export const AclAsked = Schema.Struct({
   ...action,
   permission: Schema.optional(permission),
@@ -61,7 +61,7 @@ export const Acls = Rpc.make("Acls", {
 
 export const CreateAcls = Rpc.make("CreateAcls", { payload: { acls: Schema.Array(AclAsked) }, error: AdminError })
 
-/** Exactly these: none is a filter. Answers those that were there. */
+/** Deletes ACLs by exact match, not by filter. Returns the ones that existed. */
 export const DeleteAcls = Rpc.make("DeleteAcls", {
   payload: { acls: Schema.Array(AclAsked) },
   success: Schema.Array(AclView),

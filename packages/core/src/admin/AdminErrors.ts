@@ -1,15 +1,15 @@
 /**
- * How a call of the admin port fails. The message is a sentence for the person who asked.
+ * The errors of admin calls. Each message is written for the user.
  */
 import * as Schema from "effect/Schema"
 
-/** What was asked for makes no sense; asking again is of no use. */
+/** The request is invalid. Retrying does not help. */
 export class InvalidInput extends Schema.TaggedError<InvalidInput>()("InvalidInput", { message: Schema.String }) {}
 
-/** What was named does not exist here. */
+/** The named resource does not exist. */
 export class NotFound extends Schema.TaggedError<NotFound>()("NotFound", { message: Schema.String }) {}
 
-/** The node cannot answer now: it starts, stops, or has lost its cluster. */
+/** The node cannot serve the call now: it is starting, stopping, or disconnected from its cluster. */
 export class Unavailable extends Schema.TaggedError<Unavailable>()("Unavailable", { message: Schema.String }) {}
 
 export const AdminError: Schema.Union<[typeof InvalidInput, typeof NotFound, typeof Unavailable]> = Schema.Union([

@@ -1,8 +1,8 @@
 /**
- * The contract of the admin port: everything that an operator's program can ask a node for.
+ * The admin API: every call that a program can make on a node's admin port.
  *
- * The same calls are served in two ways on one port: over `effect/rpc` (`POST /rpc`, one JSON message a line), and as plain JSON
- * (`/api/<Tag>`), for curl and for web pages. Fields are only ever added, so that older clients understand newer nodes.
+ * The port serves the same calls in two ways: over `effect/rpc` (`POST /rpc`, NDJSON), and as plain JSON (`/api/<Tag>`)
+ * for curl and web pages. Fields are only ever added, so that older clients can read the responses of newer nodes.
  */
 import { RpcGroup } from "effect/rpc"
 import { Acls, CreateAcls, DeleteAcls, DeleteUser, SetPassword, Users } from "./AccessRpcs.ts"
@@ -29,7 +29,7 @@ import { AddPartitions, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicR
 import { FollowTraces, ReplicaWrites, Traces } from "./TraceRpcs.ts"
 import { AbortTransaction, HangingTransactions, Transaction, Transactions } from "./TransactionRpcs.ts"
 
-/** What looks and changes nothing: a GET may ask for it. */
+/** The read-only calls. These may also be made with GET. */
 export class AdminViews extends RpcGroup.make(
   Status,
   Cluster,

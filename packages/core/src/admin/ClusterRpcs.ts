@@ -1,4 +1,4 @@
-/** The cluster as a whole: who is there, what is wrong, and where partitions are to be. */
+/** Admin calls for the whole cluster: its nodes, its problems and the placement of replicas. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
@@ -6,11 +6,11 @@ import { AdminError } from "./AdminErrors.ts"
 export const PartitionTrouble = Schema.Struct({
   topic: Schema.String,
   partition: Schema.Int,
-  /** -1: nobody. */
+  /** The leader's node id, or -1 if there is no leader. */
   leader: Schema.Int,
   replicas: Schema.Array(Schema.Int),
   inSync: Schema.Array(Schema.Int),
-  /** A produce request with acks=all would fail or time out. Absent in responses from older releases, as is `behind`. */
+  /** Whether a produce request with acks=all would fail or time out. Older releases omit this field and `behind`. */
   rejectsWrites: Schema.optional(Schema.Boolean),
   behind: Schema.optional(Schema.Array(Schema.Int))
 })
@@ -26,7 +26,7 @@ export const NodeProblem = Schema.Struct({
 export const Cluster = Rpc.make("Cluster", {
   success: Schema.Struct({
     clusterId: Schema.String,
-    /** -1: nobody, for now. */
+    /** The controller's node id, or -1 if there is currently no controller. */
     controller: Schema.Int,
     nodes: Schema.Array(
       Schema.Struct({
@@ -34,7 +34,7 @@ export const Cluster = Rpc.make("Cluster", {
         host: Schema.String,
         port: Schema.Int,
         rack: Schema.NullOr(Schema.String),
-        /** The cluster hears from it. */
+        /** Whether the controller receives the node's heartbeats. */
         alive: Schema.Boolean,
         leads: Schema.Int,
         replicas: Schema.Int
@@ -42,14 +42,14 @@ export const Cluster = Rpc.make("Cluster", {
     ),
     topics: Schema.Int,
     partitions: Schema.Int,
-    /** The verdict of `cluster status`. Absent in responses from older releases, as is `problems`. */
+    /** Whether `cluster status` reports the cluster as healthy. Older releases omit this field and `problems`. */
     healthy: Schema.optional(Schema.Boolean),
-    /** At most 1,000. */
+    /** The problems of unhealthy nodes, at most 1,000. */
     problems: Schema.optional(Schema.Array(NodeProblem)),
-    /** Partitions that reject writes, then under-replicated ones: at most 1,000. */
+    /** Partitions that reject writes, followed by under-replicated partitions, at most 1,000 in total. */
     trouble: Schema.Array(PartitionTrouble),
     troubleLeftOut: Schema.Int,
-    /** Under way; null where the cluster does not tell. */
+    /** Reassignments in progress, or null if the cluster does not report them. */
     moves: Schema.NullOr(
       Schema.Array(
         Schema.Struct({
@@ -66,38 +66,46 @@ export const Cluster = Rpc.make("Cluster", {
 
 const Refused = Schema.Array(Schema.Struct({ topic: Schema.String, partition: Schema.Int, reason: Schema.String }))
 
-/** Gives partitions these replicas, the first of which is to lead. Answers which were refused, and why. */
+/**
+ * Reassigns partitions to these replicas; the first is the preferred leader. Returns the rejected partitions, with
+ * reasons.
+ */
 export const Reassign = Rpc.make("Reassign", {
   payload: {
     topic: Schema.String,
-    /** Absent: all. */
+    /** Default: all partitions. */
     partitions: Schema.optional(Schema.Array(Schema.Int)),
-    /** Null: stops the move that is under way. */
+    /** Null cancels the reassignment in progress. */
     replicas: Schema.NullOr(Schema.Array(Schema.Int))
   },
   success: Refused,
   error: AdminError
 })
 
-/** Lets the first replica of each partition lead again. Answers those that could not. */
+/**
+ * Elects the preferred (first) replica of each partition as its leader. Returns the partitions for which that failed.
+ */
 export const ElectPreferred = Rpc.make("ElectPreferred", { success: Refused, error: AdminError })
 
-/** For one that will not come back. Refused while it lives or has replicas. */
+/** Unregisters a node that will not return. Fails if the node is up or still has replicas. */
 export const ForgetNode = Rpc.make("ForgetNode", { payload: { node: Schema.Int }, error: AdminError })
 
-/** Who votes on the metadata, and who leads it (-1: nobody, for now). */
+/** Describes the metadata quorum. `leader` is -1 if there is currently no leader. */
 export const Quorum = Rpc.make("Quorum", {
   success: Schema.Struct({ leader: Schema.Int, voters: Schema.Array(Schema.Int), observers: Schema.Array(Schema.Int) }),
   error: AdminError
 })
 
-/** Takes the node in when it is there. An observer never votes. */
+/** Adds a node, which joins once it is running. An observer never votes. */
 export const AddNode = Rpc.make("AddNode", {
   payload: { node: Schema.Int, observer: Schema.optional(Schema.Boolean) },
   error: AdminError
 })
 
-/** What it has moves to the others, then it leaves. Refused where they are too few for that, unless `fewerReplicas`. */
+/**
+ * Decommissions a node: its replicas move to the other nodes, and then it leaves. Fails if too few nodes would remain,
+ * unless `fewerReplicas` is set.
+ */
 export const RemoveNode = Rpc.make("RemoveNode", {
   payload: { node: Schema.Int, fewerReplicas: Schema.optional(Schema.Boolean) },
   error: AdminError
@@ -108,7 +116,7 @@ export const TransferLeadership = Rpc.make("TransferLeadership", { payload: { no
 
 const Spreading = Schema.Struct({ moves: Schema.Int, refused: Refused })
 
-/** Gives each node its share of the replicas. */
+/** Balances the replicas across the nodes. */
 export const SpreadReplicas = Rpc.make("SpreadReplicas", { success: Spreading, error: AdminError })
 
 export const SetReplicationFactor = Rpc.make("SetReplicationFactor", {

@@ -1,17 +1,17 @@
-/** Configs of topics, brokers and groups, by Kafka's names. */
+/** Admin calls for the configs of topics, brokers and groups. Configs have Kafka's names. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
 
 const resource = {
   kind: Schema.Literals(["topic", "broker", "group"]),
-  /** Of a broker its id, or "" for the defaults of all brokers. */
+  /** The topic or group name, the broker id, or "" for the cluster-wide broker defaults. */
   name: Schema.String
 }
 
 export const ConfigValue = Schema.Struct({
   name: Schema.String,
-  /** Null where it is secret. */
+  /** Null if the config is sensitive or has no value. */
   value: Schema.NullOr(Schema.String),
   source: Schema.Literals(["topic", "broker", "all brokers", "node settings", "group", "default"]),
   type: Schema.String,
@@ -25,12 +25,12 @@ export const Configs = Rpc.make("Configs", {
   error: AdminError
 })
 
-/** All changes apply, or none. */
+/** Changes configs atomically. */
 export const AlterConfigs = Rpc.make("AlterConfigs", {
   payload: {
     ...resource,
     set: Schema.optional(Schema.Record(Schema.String, Schema.String)),
-    /** Back to their defaults. */
+    /** The configs to return to their defaults. */
     reset: Schema.optional(Schema.Array(Schema.String))
   },
   error: AdminError

@@ -1,12 +1,14 @@
-/** The nodes of `cluster dev`, and what a curious mind wants to do to them. */
+/** Admin calls that list the nodes of `cluster dev` and inject faults into them. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
 
 /**
- * - `kill` as a crash does; `restart` in order, also of one that was killed
- * - `pause` stops the process where it stands, `resume` lets it go on
- * - `cut` takes the node off the network between the nodes, `mend` puts it back; clients reach it all the while
+ * The actions on a node.
+ *
+ * - `kill` simulates a crash. `restart` restarts the node gracefully, or starts a node that was killed.
+ * - `pause` suspends the process, and `resume` continues it.
+ * - `cut` partitions the node from its peers, and `mend` heals the partition. Clients can still reach the node.
  */
 export const DEV_ACTIONS = ["kill", "pause", "resume", "restart", "cut", "mend"] as const
 export type DevAction = (typeof DEV_ACTIONS)[number]
@@ -14,13 +16,13 @@ export type DevAction = (typeof DEV_ACTIONS)[number]
 export const DEV_STATES = ["starting", "ready", "paused", "cut", "stopped"] as const
 export type DevState = (typeof DEV_STATES)[number]
 
-/** Null where the cluster is none of `cluster dev`. */
+/** Lists the nodes of `cluster dev`. Returns null for any other cluster. */
 export const DevNodes = Rpc.make("DevNodes", {
   success: Schema.NullOr(Schema.Array(Schema.Struct({ node: Schema.Int, state: Schema.Literals(DEV_STATES) }))),
   error: AdminError
 })
 
-/** Answers with a sentence that says what is now. */
+/** Applies an action to a node, and returns a message that describes the result. */
 export const DevOrder = Rpc.make("DevOrder", {
   payload: { node: Schema.Int, action: Schema.Literals(DEV_ACTIONS) },
   success: Schema.Struct({ sentence: Schema.String }),

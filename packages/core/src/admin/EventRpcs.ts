@@ -1,18 +1,19 @@
-/** What happens in a cluster and is worth a line: as it happens, with the last of before. */
+/** The admin call for cluster events: it streams new events, optionally preceded by recent ones. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
 
 /**
- * What there is to tell today. Newer nodes may tell of more: whoever does not know a kind has its `text`.
+ * The event kinds of this release, each with its fields. Newer nodes may send other kinds; a client can still show
+ * their `text`.
  *
- * - `leader-changed`: `topic`, `partition`, `subject` (the new leader, -1: nobody)
+ * - `leader-changed`: `topic`, `partition`, `subject` (the new leader, or -1 for none)
  * - `rebalanced`: `group`
- * - `slow-request`: `api`, `durationMs`; at most one a second
+ * - `slow-request`: `api`, `durationMs`; at most one per second
  * - `fiber-restarted`, `fiber-gave-up`: `fiber`
  * - `node-started`, `node-lost`, `node-back`, `node-removed`: `subject`
  * - `problem`, `problem-cleared`: `subject`, and `topic` and `partition` for a problem of one replica
- * - `missed`: the reader was too slow for what came here
+ * - `missed`: the reader was too slow, and events were dropped at this point
  */
 export const EVENT_KINDS = [
   "leader-changed",
@@ -31,19 +32,19 @@ export const EVENT_KINDS = [
 export type EventKind = (typeof EVENT_KINDS)[number]
 
 export const ClusterEvent = Schema.Struct({
-  /** Grows by one with each event of this process. */
+  /** Increases by one with each event of this process. */
   id: Schema.Int,
-  /** Milliseconds since 1970, by the clock of the node that tells. */
+  /** Milliseconds since the Unix epoch, on the clock of the reporting node. */
   atMs: Schema.Number,
-  /** Who tells. */
+  /** The reporting node. */
   node: Schema.Int,
-  /** One of `EVENT_KINDS`, or one that only newer nodes know. */
+  /** A value of `EVENT_KINDS`, or a kind added by a newer release. */
   kind: Schema.String,
   text: Schema.String,
   topic: Schema.optional(Schema.String),
   partition: Schema.optional(Schema.Int),
   group: Schema.optional(Schema.String),
-  /** The node that it is about. */
+  /** The node that the event is about. */
   subject: Schema.optional(Schema.Int),
   fiber: Schema.optional(Schema.String),
   api: Schema.optional(Schema.String),
@@ -54,9 +55,9 @@ export type ClusterEvent = typeof ClusterEvent.Type
 export const Events = Rpc.make("Events", {
   payload: {
     kinds: Schema.optional(Schema.Array(Schema.String)),
-    /** How many of before come first, at most 1,000. Default 0. */
+    /** The number of recent events to send first. Default: 0, at most 1,000. */
     last: Schema.optional(Schema.Int),
-    /** False: ends with those of before. Default true. */
+    /** Whether to keep streaming after the recent events. Default: true. */
     follow: Schema.optional(Schema.Boolean)
   },
   success: ClusterEvent,

@@ -1,4 +1,4 @@
-/** Consumer groups: who reads what, how far behind, and where to go on. */
+/** Admin calls for consumer groups: members, lag and offset resets. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
@@ -8,15 +8,15 @@ export const GroupSummary = Schema.Struct({
   /** `classic` or `consumer` (KIP-848). */
   type: Schema.String,
   state: Schema.String,
-  /** Records that it has not committed yet, in all partitions; only where it was asked for. */
+  /** The total lag across all partitions, in records. Present only if requested. */
   lag: Schema.optional(Schema.Number)
 })
 
 export const Groups = Rpc.make("Groups", {
   payload: {
-    /** A part of the name. */
+    /** A substring of the name. */
     search: Schema.optional(Schema.String),
-    /** Default 100. */
+    /** Default: 100. */
     limit: Schema.optional(Schema.Int),
     lag: Schema.optional(Schema.Boolean)
   },
@@ -27,11 +27,11 @@ export const Groups = Rpc.make("Groups", {
 export const GroupPosition = Schema.Struct({
   topic: Schema.String,
   partition: Schema.Int,
-  /** Null: nothing yet. */
+  /** Null if the group has not committed an offset. */
   committed: Schema.NullOr(Schema.Number),
   end: Schema.Number,
   lag: Schema.NullOr(Schema.Number),
-  /** The member that reads it. */
+  /** The member that the partition is assigned to. */
   member: Schema.NullOr(Schema.String)
 })
 
@@ -58,22 +58,22 @@ export const Group = Rpc.make("Group", {
 export const ResetTo = Schema.Union([
   Schema.Literals(["earliest", "latest"]),
   Schema.Struct({ offset: Schema.Int }),
-  /** From where it is, forwards or backwards. */
+  /** Moves the committed offset forward or, if negative, backward. */
   Schema.Struct({ shift: Schema.Int }),
-  /** To the first record from this time on, in milliseconds since 1970. */
+  /** Selects the first record at or after this time, in milliseconds since the Unix epoch. */
   Schema.Struct({ timeMs: Schema.Number })
 ])
 
-/** The broker takes it only while the group has no members. */
+/** Resets a group's committed offsets. The group must have no members. */
 export const ResetGroup = Rpc.make("ResetGroup", {
   payload: {
     group: Schema.String,
     to: ResetTo,
-    /** Absent: all that it has committed. */
+    /** Default: all partitions with a committed offset. */
     topics: Schema.optional(
       Schema.Array(Schema.Struct({ topic: Schema.String, partitions: Schema.optional(Schema.Array(Schema.Int)) }))
     ),
-    /** Says what would be, and changes nothing. */
+    /** Whether to return the result without changing anything. */
     dryRun: Schema.optional(Schema.Boolean)
   },
   success: Schema.Array(

@@ -1,7 +1,8 @@
 /**
- * What a node did between two looks at its metrics: rates, and percentiles of what came in between.
+ * Computes a node's load between two snapshots of its metrics: rates, and percentiles for that interval.
  *
- * Percentiles are as fine as the histograms: within a power of two, by where the value would lie if its bucket were filled evenly.
+ * Percentiles are as precise as the histograms, whose buckets are powers of two. Within a bucket, they are interpolated
+ * linearly.
  */
 import type { Metric } from "./NodeRpcs.ts"
 
@@ -24,21 +25,21 @@ export interface Load {
   readonly recordsInPerSecond: number
   readonly bytesInPerSecond: number
   readonly bytesOutPerSecond: number
-  /** The busiest first; only those that were asked. */
+  /** The APIs that received requests, busiest first. */
   readonly apis: ReadonlyArray<ApiLoad>
   readonly errorsPerSecond: number
   readonly connections: number
   readonly partitionsLed: number
   readonly underReplicated: number
   readonly offline: number
-  /** Records that each group has not committed yet, the largest first. */
+  /** The lag of each group, largest first. */
   readonly lags: ReadonlyArray<{ readonly group: string; readonly records: number }>
   readonly replicaLagRecords: number
   readonly loopDelayP99Ms: number
   readonly syncP50Ms: number
   readonly syncP99Ms: number
   readonly syncsPerSecond: number
-  /** Of one processor. */
+  /** CPU usage as a fraction of one core. */
   readonly cpuShare: number
   readonly memoryBytes: number
 }
@@ -51,7 +52,7 @@ const sumOf = (look: Look, name: string): number => samplesOf(look, name).reduce
 const isSame = (a: Sample, b: Sample): boolean =>
   Object.entries(a.labels).every(([name, value]) => b.labels[name] === value)
 
-/** What a histogram has more than before. */
+/** Returns the growth of a histogram since the earlier snapshot. */
 const since = (before: ReadonlyArray<Sample>, now: Sample): Sample => {
   const old = before.find((sample) => isSame(now, sample))
   if (old === undefined) return now
@@ -62,7 +63,7 @@ const since = (before: ReadonlyArray<Sample>, now: Sample): Sample => {
   return { labels: now.labels, value: now.value - old.value, sum: (now.sum ?? 0) - (old.sum ?? 0), buckets }
 }
 
-/** In the unit of the histogram; 0 when it is empty. */
+/** Returns a quantile in the histogram's unit, or 0 if the histogram is empty. */
 export const quantile = ({ value: total, buckets = [] }: Sample, share: number): number => {
   if (total === 0) return 0
   const wanted = total * share

@@ -1,20 +1,20 @@
-/** The inside of one node: its fibers, and all that it counts. */
+/** Admin calls for the internals of one node: its fibers and its metrics. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
 
-/** A long-lived fiber as it is now. Times are how long ago, in milliseconds. */
+/** The current state of a long-lived fiber. Times are ages in milliseconds. */
 export const FiberView = Schema.Struct({
   id: Schema.Int,
   name: Schema.String,
-  /** The part of the node that it belongs to. */
+  /** The component of the node that the fiber belongs to. */
   part: Schema.String,
-  /** The fiber that started it, if that is a long-lived one, too. */
+  /** The fiber that started this one, if that fiber is also long-lived. */
   parent: Schema.NullOr(Schema.String),
   status: Schema.Literals(["running", "waiting", "restarting", "given up"]),
   waitsFor: Schema.NullOr(Schema.String),
   sinceMs: Schema.Number,
-  /** Messages that wait for it; null where it has no mailbox. */
+  /** The number of messages in the fiber's mailbox, or null if it has no mailbox. */
   mailbox: Schema.NullOr(Schema.Int),
   restarts: Schema.Int,
   lastFailure: Schema.NullOr(Schema.Struct({ cause: Schema.String, agoMs: Schema.Number }))
@@ -22,17 +22,17 @@ export const FiberView = Schema.Struct({
 
 export const Fibers = Rpc.make("Fibers", {
   payload: {
-    /** A part of the name. */
+    /** A substring of the name. */
     search: Schema.optional(Schema.String),
-    /** Default 100. */
+    /** Default: 100. */
     limit: Schema.optional(Schema.Int)
   },
   success: Schema.Struct({
-    /** Sums of each part, over all its fibers. */
+    /** Totals per component, across all of its fibers. */
     parts: Schema.Array(
       Schema.Struct({ part: Schema.String, fibers: Schema.Int, mailbox: Schema.Int, restarts: Schema.Int })
     ),
-    /** The most telling first. */
+    /** Failed and busy fibers come first. */
     fibers: Schema.Array(FiberView),
     leftOut: Schema.Int
   }),
@@ -41,9 +41,11 @@ export const Fibers = Rpc.make("Fibers", {
 
 export const MetricSample = Schema.Struct({
   labels: Schema.Record(Schema.String, Schema.String),
-  /** Of a histogram: how many values there were. */
+  /** For a histogram, the number of observations. */
   value: Schema.Number,
-  /** Of a histogram: the sum of all values, and how many were not above each bound. The last bound is null: no bound. */
+  /**
+   * For a histogram, the sum of all observations and the cumulative buckets. The last bucket has no upper bound (null).
+   */
   sum: Schema.optional(Schema.Number),
   buckets: Schema.optional(Schema.Array(Schema.Struct({ atMost: Schema.NullOr(Schema.Number), count: Schema.Number })))
 })
@@ -59,11 +61,11 @@ export type Metric = typeof Metric.Type
 
 export const Metrics = Rpc.make("Metrics", {
   payload: {
-    /** A part of the name. */
+    /** A substring of the name. */
     search: Schema.optional(Schema.String)
   },
   success: Schema.Struct({
-    /** Of the node's clock: what grew between two looks is divided by the difference. */
+    /** The time on the node's clock, for computing rates between two snapshots. */
     atMs: Schema.Number,
     metrics: Schema.Array(Metric)
   }),

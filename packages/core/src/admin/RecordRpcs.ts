@@ -1,4 +1,4 @@
-/** Records: what is in a topic, what comes, and a few of one's own. For amounts there are Kafka's clients. */
+/** Admin calls that read, tail and write records. They are meant for small volumes; use a Kafka client for more. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
@@ -14,19 +14,22 @@ export const RecordView = Schema.Struct({
   topic: Schema.String,
   partition: Schema.Int,
   offset: Schema.Number,
-  /** Milliseconds since 1970, as the producer or the log says. */
+  /** Milliseconds since the Unix epoch, set by the producer or on append. */
   timestampMs: Schema.Number,
   key: Schema.NullOr(Schema.String),
   value: Schema.NullOr(Schema.String),
-  /** Which of the two are no text, and stand here in base64. */
+  /** The fields that are not valid UTF-8 and are therefore base64-encoded. */
   base64: Schema.optional(Schema.Array(Schema.Literals(["key", "value"]))),
   headers: Schema.Array(RecordHeaderView),
-  /** Of the whole value, of which `value` may be the beginning only. */
+  /** The size of the whole value. `value` may be truncated. */
   valueBytes: Schema.Int
 })
 export type RecordView = typeof RecordView.Type
 
-/** Where to begin, in each partition: a time in milliseconds since 1970, an offset, or so many records before the end. */
+/**
+ * The start position in each partition: an offset, a number of records before the end, or a time in milliseconds since
+ * the Unix epoch.
+ */
 export const ReadFrom = Schema.Union([
   Schema.Literals(["earliest", "latest"]),
   Schema.Struct({ offset: Schema.Int }),
@@ -34,20 +37,20 @@ export const ReadFrom = Schema.Union([
   Schema.Struct({ timeMs: Schema.Number })
 ])
 
-/** The records of a topic, to its present end or, with `follow`, as they come. */
+/** Streams the records of a topic up to its current end or, with `follow`, indefinitely. */
 export const Records = Rpc.make("Records", {
   payload: {
     topic: Schema.String,
-    /** Absent: all. */
+    /** Default: all partitions. */
     partitions: Schema.optional(Schema.Array(Schema.Int)),
-    /** Default: `earliest`, and `latest` with `follow`. */
+    /** Default: `earliest`, or `latest` with `follow`. */
     from: Schema.optional(ReadFrom),
     follow: Schema.optional(Schema.Boolean),
-    /** Only those with this text in key, value or a header, whatever its case. */
+    /** A case-insensitive text that the key, the value or a header must contain. */
     search: Schema.optional(Schema.String),
-    /** Ends after so many. */
+    /** The maximum number of records. */
     limit: Schema.optional(Schema.Int),
-    /** Longer values are cut. Default 65,536. */
+    /** The size at which values are truncated. Default: 65,536. */
     valueBytesMax: Schema.optional(Schema.Int)
   },
   success: RecordView,
@@ -55,7 +58,7 @@ export const Records = Rpc.make("Records", {
   stream: true
 })
 
-/** Everything of a partition below `offset` goes; without one, all that there is. Answers the first offset that is left. */
+/** Deletes the records of a partition below `offset` (default: all records). Returns the new log start offset. */
 export const DeleteRecords = Rpc.make("DeleteRecords", {
   payload: { topic: Schema.String, partition: Schema.Int, offset: Schema.optional(Schema.Int) },
   success: Schema.Struct({ startOffset: Schema.Number }),
@@ -64,16 +67,16 @@ export const DeleteRecords = Rpc.make("DeleteRecords", {
 
 export const RecordToWrite = Schema.Struct({
   key: Schema.optional(Schema.NullOr(Schema.String)),
-  /** Null deletes the key in a compacted topic. */
+  /** Null is a tombstone, which deletes the key in a compacted topic. */
   value: Schema.NullOr(Schema.String),
-  /** Which of the two are given in base64. */
+  /** The fields that are base64-encoded. */
   base64: Schema.optional(Schema.Array(Schema.Literals(["key", "value"]))),
   headers: Schema.optional(Schema.Array(RecordHeaderView)),
-  /** Absent: that of the key, as Kafka's clients choose it. */
+  /** Default: the partition of the key, chosen as Kafka's clients do. */
   partition: Schema.optional(Schema.Int)
 })
 
-/** Writes records in their order, and answers when all are committed: where each of them is. */
+/** Writes records in order. Returns the partition and offset of each record once all are committed. */
 export const Produce = Rpc.make("Produce", {
   payload: { topic: Schema.String, records: Schema.Array(RecordToWrite) },
   success: Schema.Array(Schema.Struct({ partition: Schema.Int, offset: Schema.Number })),

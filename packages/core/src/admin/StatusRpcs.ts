@@ -1,15 +1,15 @@
-/** What a node is, and who else is in its cluster. */
+/** The admin call that describes a node and lists the nodes of its cluster. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
 
 export const NodeAddress = Schema.Struct({
   node: Schema.Int,
-  /** Where clients connect: `host:port`. */
+  /** The address for Kafka clients, as `host:port`. */
   kafka: Schema.String,
-  /** Its admin port, where it has one. */
+  /** The address of the node's admin port, if it has one. */
   admin: Schema.optional(Schema.String),
-  /** The controller has not heard of it for a session. */
+  /** Whether the controller has received no heartbeat from the node within the session timeout. */
   fenced: Schema.Boolean
 })
 
@@ -17,12 +17,12 @@ export const NodeStatus = Schema.Struct({
   version: Schema.String,
   node: Schema.Int,
   clusterId: Schema.String,
-  /** Milliseconds since 1970. */
+  /** Milliseconds since the Unix epoch. */
   startedAtMs: Schema.Number,
-  /** The time of the node's own clock, against which its traces are dated. */
+  /** The current time on the node's clock, which also timestamps its traces. */
   nowMs: Schema.Number,
   durability: Schema.Literals(["durable", "ephemeral", "unsafe-no-fsync"]),
-  /** This one included. */
+  /** All nodes of the cluster, including this one. */
   nodes: Schema.Array(NodeAddress)
 })
 

@@ -1,4 +1,4 @@
-/** Topics: what there is, and changes of it. */
+/** Admin calls that list, describe and change topics. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
@@ -6,23 +6,23 @@ import { AdminError } from "./AdminErrors.ts"
 export const TopicSummary = Schema.Struct({
   topic: Schema.String,
   id: Schema.String,
-  /** Kafka's own. */
+  /** Whether this is one of Kafka's internal topics. */
   internal: Schema.Boolean,
   partitions: Schema.Int,
   replicationFactor: Schema.Int,
-  /** Partitions that lack replicas which are in sync. */
+  /** The number of partitions with an out-of-sync replica. */
   underReplicated: Schema.Int,
-  /** Partitions that nobody leads. */
+  /** The number of partitions without a leader. */
   offline: Schema.Int,
-  /** What its replicas on the asked node take. */
+  /** The size of the topic's replicas on the node that responded. */
   bytesHere: Schema.Number
 })
 
 export const Topics = Rpc.make("Topics", {
   payload: {
-    /** A part of the name. */
+    /** A substring of the name. */
     search: Schema.optional(Schema.String),
-    /** Default 100. */
+    /** Default: 100. */
     limit: Schema.optional(Schema.Int)
   },
   success: Schema.Struct({ topics: Schema.Array(TopicSummary), leftOut: Schema.Int }),
@@ -31,14 +31,14 @@ export const Topics = Rpc.make("Topics", {
 
 export const TopicPartitionStatus = Schema.Struct({
   partition: Schema.Int,
-  /** -1: nobody. */
+  /** The leader's node id, or -1 if there is no leader. */
   leader: Schema.Int,
   leaderEpoch: Schema.Int,
   replicas: Schema.Array(Schema.Int),
   inSync: Schema.Array(Schema.Int),
-  /** Null while nobody leads. */
+  /** Null while the partition has no leader. */
   startOffset: Schema.NullOr(Schema.Number),
-  /** Consumers read up to here. */
+  /** The high watermark: consumers can read up to this offset. */
   endOffset: Schema.NullOr(Schema.Number)
 })
 
@@ -49,7 +49,7 @@ export const Topic = Rpc.make("Topic", {
     id: Schema.String,
     internal: Schema.Boolean,
     partitions: Schema.Array(TopicPartitionStatus),
-    /** Only what was set for this topic; `Configs` has all. */
+    /** The configs that are set on this topic. `Configs` also returns the defaults. */
     configs: Schema.Record(Schema.String, Schema.String)
   }),
   error: AdminError
@@ -58,7 +58,7 @@ export const Topic = Rpc.make("Topic", {
 export const CreateTopic = Rpc.make("CreateTopic", {
   payload: {
     topic: Schema.String,
-    /** The broker's defaults where nothing is given. */
+    /** Omitted values use the broker's defaults. */
     partitions: Schema.optional(Schema.Int),
     replicationFactor: Schema.optional(Schema.Int),
     configs: Schema.optional(Schema.Record(Schema.String, Schema.String))
@@ -72,7 +72,7 @@ export const DeleteTopic = Rpc.make("DeleteTopic", { payload: { topic: Schema.St
 export const AddPartitions = Rpc.make("AddPartitions", {
   payload: {
     topic: Schema.String,
-    /** How many it has afterwards. */
+    /** The new total. */
     partitions: Schema.Int
   },
   error: AdminError

@@ -1,81 +1,89 @@
 /**
- * Where the time of a request went: stage by stage, fiber by fiber, node by node.
+ * Admin calls for request traces, which break a request's latency down by stage, fiber and node.
  *
- * Traces are put together from a node's flight recorder when somebody asks. Each node has those of the requests that it answered; the
- * part that other nodes had in them is fetched from those.
+ * A node builds traces on demand from its flight recorder. It has traces of the requests that it served, and fetches
+ * the followers' spans from those nodes.
  */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
 
 export const TraceSpan = Schema.Struct({
-  /** `append`, `write`, `sync`, `replicate`, …; of a pause `event-loop`, `garbage-collection` or `disk`. */
+  /**
+   * A stage name such as `append`, `write`, `sync` or `replicate`. A pause is `event-loop`, `garbage-collection` or
+   * `disk`.
+   */
   name: Schema.String,
-  /** A sentence for people. */
+  /** A short, human-readable label. */
   text: Schema.String,
   node: Schema.Int,
-  /** Who was at work: a fiber, a disk, another node, the client. */
+  /** The component that did the work: a fiber, a disk, another node or the client. */
   by: Schema.String,
-  /** Milliseconds after the request had been read; negative where it may have waited before. */
+  /**
+   * Milliseconds since the request was read. Negative for time that the request may have waited in the socket buffer.
+   */
   fromMs: Schema.Number,
   toMs: Schema.Number,
-  /** `stage`: one follows the other. `replica`: what another node did meanwhile. `pause`: what stood still meanwhile, and why. */
+  /**
+   * `stage`: one of the request's consecutive stages. `replica`: concurrent work on another node. `pause`: a stall that
+   * overlapped the request.
+   */
   kind: Schema.Literals(["stage", "replica", "pause"])
 })
 export type TraceSpan = typeof TraceSpan.Type
 
 export const Trace = Schema.Struct({
-  /** Of this request on this node, for as long as it is remembered. */
+  /** Identifies the request on this node for as long as it is recorded. */
   id: Schema.String,
   node: Schema.Int,
-  /** Kafka's name: `Produce`, `Fetch`, `JoinGroup`, … */
+  /** Kafka's name for the API, such as `Produce`, `Fetch` or `JoinGroup`. */
   api: Schema.String,
-  /** When the request had come: milliseconds since 1970, by the node's clock. */
+  /** The arrival time of the request on the node's clock, in milliseconds since the Unix epoch. */
   atMs: Schema.Number,
-  /** From there until the answer was ready, and until its client had taken it where that took longer. */
+  /** The time from arrival until the response was ready or, for a slow reader, until the client had read it. */
   durationMs: Schema.Number,
-  /** Kafka's name of the error; null where there was none. */
+  /** Kafka's name for the error code, or null if the request succeeded. */
   error: Schema.NullOr(Schema.String),
   clientId: Schema.NullOr(Schema.String),
   correlationId: Schema.Int,
-  /** Where the request concerns one, or the last of several. */
+  /** The request's topic, if any. If there are several, the last one. */
   topic: Schema.NullOr(Schema.String),
   partition: Schema.NullOr(Schema.Int),
-  /** Behind the last record that it wrote. */
+  /** The offset after the last record that the request wrote. */
   endOffset: Schema.NullOr(Schema.Number),
   requestBytes: Schema.Int,
-  /** The `traceparent` of the first record that had one: by it the request is found in the traces of its producer. */
+  /** The first `traceparent` header among the records. It links the request to its producer's trace. */
   traceparent: Schema.NullOr(Schema.String),
-  /** What took most of the time, as a sentence. */
+  /** A human-readable summary of what took the most time. */
   cause: Schema.String,
-  /** In the order of their beginnings. */
+  /** Sorted by start time. */
   spans: Schema.Array(TraceSpan)
 })
 export type Trace = typeof Trace.Type
 
 export const Traces = Rpc.make("Traces", {
   payload: {
-    /** `slowest` (default) and `failed` reach back an hour, `last` over the newest 2,048 requests. */
+    /** `slowest` (the default) and `failed` cover the last hour. `last` covers the newest 2,048 requests. */
     order: Schema.optional(Schema.Literals(["slowest", "last", "failed"])),
     api: Schema.optional(Schema.String),
     topic: Schema.optional(Schema.String),
-    /** Only requests that came within so many milliseconds before now. */
+    /** The maximum age of a request, in milliseconds. */
     sinceMs: Schema.optional(Schema.Number),
-    /** Default 10, at most 200. */
+    /** Default: 10, at most 200. */
     limit: Schema.optional(Schema.Int),
-    /** Those of all nodes that the asked one can reach, not only its own. */
+    /** Whether to include the traces of all other nodes that this node can reach. */
     everywhere: Schema.optional(Schema.Boolean)
   },
   success: Schema.Array(Trace),
   error: AdminError
 })
 
-/** Each request as it is answered, from now on. A reader that is too slow gets the newest, not all. */
+/** Streams a trace of each request as it completes. A reader that falls behind skips to the newest requests. */
 export const FollowTraces = Rpc.make("FollowTraces", {
   payload: {
     api: Schema.optional(Schema.String),
     topic: Schema.optional(Schema.String),
-    /** Only what took at least so long. */
+    /** The minimum duration of a request. */
     slowerThanMs: Schema.optional(Schema.Number)
   },
   success: Trace,
@@ -83,21 +91,24 @@ export const FollowTraces = Rpc.make("FollowTraces", {
   stream: true
 })
 
-/** What a node, as a follower, did for writes of others: one answer for each, null where it does not remember. */
+/**
+ * Returns the timing of writes that this node replicated as a follower. An entry is null if the write is no longer
+ * recorded.
+ */
 export const ReplicaWrites = Rpc.make("ReplicaWrites", {
   payload: {
-    /** Who is meant: an address may lead to another node than was thought. */
+    /** The intended node, because an address may lead to a different node than expected. */
     node: Schema.Int,
-    /** By the partition's stream and the offset behind the last record. */
+    /** Each write is identified by the partition's log id (`stream`) and the offset after its last record. */
     writes: Schema.Array(Schema.Struct({ stream: Schema.Int, endOffset: Schema.Number }))
   },
   success: Schema.Array(
     Schema.NullOr(
       Schema.Struct({
-        /** Milliseconds after the records had come, until they were written and until they were durable. */
+        /** Milliseconds from receiving the records until they were written, and until they were durable. */
         writtenMs: Schema.Number,
         durableMs: Schema.Number,
-        /** What stood still there meanwhile. */
+        /** The stalls on the follower during that time. */
         pauses: Schema.Array(Schema.Struct({ name: Schema.String, fromMs: Schema.Number, toMs: Schema.Number }))
       })
     )

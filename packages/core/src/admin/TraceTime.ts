@@ -1,10 +1,10 @@
-/** For how long a request kept its client waiting that did not want to wait: by this the slowest are found. */
+/** The latency by which requests are ranked: the time that the client waited without having asked to. */
 interface Timed {
   readonly durationMs: number
   readonly spans: ReadonlyArray<{ readonly name: string; readonly fromMs: number; readonly toMs: number }>
 }
 
-/** With the time before it was read, without the one for which a fetch waits on purpose. */
+/** Returns the latency of a request, including time in the socket buffer and excluding the long poll of a fetch. */
 export const tookMs = ({ durationMs, spans }: Timed): number => {
   const waitedMs = spans.reduce((sum, { name, fromMs, toMs }) => (name === "wait" ? sum + toMs - fromMs : sum), 0)
   const unreadMs = spans.reduce((sum, { name, fromMs }) => (name === "unread" ? sum - fromMs : sum), 0)

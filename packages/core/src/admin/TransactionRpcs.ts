@@ -1,10 +1,10 @@
-/** Transactions as their coordinators know them, and those that hang in a partition. */
+/** Admin calls for transactions: their state on the coordinators, and hanging transactions in partitions. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
 
 const summary = { transactionalId: Schema.String, state: Schema.String, producerId: Schema.Int }
-/** `offset`: where a transaction begins in the partition. */
+/** `offset` is the first offset of the transaction in the partition. */
 const place = { topic: Schema.String, partition: Schema.Int, offset: Schema.Int }
 
 export const Transactions = Rpc.make("Transactions", {
@@ -18,7 +18,7 @@ export const Transaction = Rpc.make("Transaction", {
   success: Schema.Struct({
     ...summary,
     producerEpoch: Schema.Int,
-    /** Null: it has begun none. */
+    /** Null if the producer has not started a transaction. */
     startedAtMs: Schema.NullOr(Schema.Int),
     timeoutMs: Schema.Int,
     topics: Schema.Array(Schema.Struct({ topic: Schema.String, partitions: Schema.Array(Schema.Int) }))
@@ -26,12 +26,15 @@ export const Transaction = Rpc.make("Transaction", {
   error: AdminError
 })
 
-/** Open in a partition of which their coordinator knows nothing, and silent for `olderThanMs` (15 minutes). */
+/**
+ * Lists transactions that are open in a partition that their coordinator does not know about, and that have been idle
+ * for `olderThanMs` (default: 15 minutes).
+ */
 export const HangingTransactions = Rpc.make("HangingTransactions", {
   payload: { olderThanMs: Schema.optional(Schema.Int) },
   success: Schema.Array(Schema.Struct({ ...place, producerId: Schema.Int })),
   error: AdminError
 })
 
-/** Ends one that hangs. Refused for one that its coordinator will end. */
+/** Aborts a hanging transaction. Fails if the transaction's coordinator will still complete it. */
 export const AbortTransaction = Rpc.make("AbortTransaction", { payload: place, error: AdminError })

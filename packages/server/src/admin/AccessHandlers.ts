@@ -1,4 +1,4 @@
-/** Users and ACLs. */
+/** Admin handlers for users and ACLs. */
 import type { AclAsked, AclView } from "@chronik-effect/core/admin/AccessRpcs.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import {

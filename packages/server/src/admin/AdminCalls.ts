@@ -1,8 +1,8 @@
 /**
- * The calls of the contract, served by `effect/rpc` to whoever brings messages: each HTTP request is a client of its own.
+ * Runs admin calls on an `effect/rpc` server, independent of the transport. Each HTTP request is a separate RPC client.
  *
- * What is answered goes through `respond`, which completes when its reader has room: a stream whose reader is slow is produced as
- * slowly, and nothing piles up in between.
+ * Responses go through `respond`, which completes when the reader has capacity. This backpressure slows a stream to the
+ * speed of its reader, so nothing piles up in between.
  */
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect, Option, Queue, type Scope } from "effect"
@@ -11,14 +11,14 @@ import { type HandlerServices, handlers } from "./AdminHandlers.ts"
 
 export interface Caller {
   readonly respond: (message: RpcMessage.FromServerEncoded) => Effect.Effect<void>
-  /** A call that is unknown, or whose payload does not fit; its answer follows. */
+  /** Called for an unknown call or an invalid payload, before the response is sent. */
   readonly invalid?: (message: string) => void
-  /** All calls are answered. */
+  /** Called when all calls have completed. */
   readonly done: () => void
 }
 
 export interface AdminCalls {
-  /** The messages are handled in their order; `leave` when nobody waits for the answers any more. */
+  /** Handles the messages in order. Call `leave` when the responses are no longer needed. */
   readonly enter: (caller: Caller, messages: ReadonlyArray<RpcMessage.FromClientEncoded>) => { leave: () => void }
 }
 

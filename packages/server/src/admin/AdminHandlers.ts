@@ -1,4 +1,4 @@
-/** Who answers which call of the admin contract: one line a subject, each in a file of its own. */
+/** The handlers of all admin calls. Each subject has its own file. */
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import { accessHandlers } from "./AccessHandlers.ts"
@@ -35,5 +35,5 @@ export const handlers = Effect.gen(function* () {
   })
 })
 
-/** What the handlers ask the node for. */
+/** The node services that the handlers require. */
 export type HandlerServices = Effect.Services<typeof handlers>

@@ -1,12 +1,13 @@
 /**
- * What answers on the admin port.
+ * The HTTP server of the admin port.
  *
  * ```
- * /health      the process lives            /ready  it serves clients; 503 while it does not
- * /api/<Call>  one call as plain JSON       /rpc    the same calls over effect/rpc, a JSON message a line
- * /api         which calls there are        others  `Routes.ts`
+ * /health      the process is up            /ready  the node serves clients; 503 otherwise
+ * /api/<Call>  one call as plain JSON       /rpc    the same calls over effect/rpc, as NDJSON
+ * /api         the list of calls            others  see `Routes.ts`
  * ```
- * Loaded with the first connection. `door` is where the node stands as soon as it serves: until then only its state is told.
+ * It is loaded on the first connection. `door` holds the node's services once the node serves clients. Until then, the
+ * server reports only the node's state.
  */
 import { Cause, Context, Effect, Fiber, type Scope } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
@@ -26,13 +27,13 @@ export interface Door {
   node: Context.Context<NodeServices> | undefined
 }
 
-/** The parts that cost something are made when they are first asked for, once for each life of the node. */
+/** The expensive parts of the server. They are created on first use, once per run of the node. */
 interface Inside {
   readonly node: Context.Context<NodeServices>
   readonly calls: Promise<AdminCalls>
 }
 
-const STARTING = "The node does not serve yet, or no longer. Ask again in a moment."
+const STARTING = "The node is starting or stopping. Try again in a moment."
 
 export const makeAdminServer = (keys: AdminKeys, door: Door): ((exchange: HttpExchange) => void) => {
   const guard = makeGuard(keys)
@@ -47,8 +48,8 @@ export const makeAdminServer = (keys: AdminKeys, door: Door): ((exchange: HttpEx
         Cause.hasInterruptsOnly(cause)
           ? Effect.void
           : Effect.andThen(
-              Effect.logError(`A request of the admin port failed: ${Cause.pretty(cause)}`),
-              Effect.sync(() => refuse(exchange, 500, "Defect", "This is a defect of the node; its log says more."))
+              Effect.logError(`An admin request failed: ${Cause.pretty(cause)}`),
+              Effect.sync(() => refuse(exchange, 500, "Defect", "Internal error. See the node's log for details."))
             )
       )
     )
@@ -57,7 +58,7 @@ export const makeAdminServer = (keys: AdminKeys, door: Door): ((exchange: HttpEx
   }
 }
 
-/** Told to whoever asks, key or not: supervisors of processes have none. */
+/** The paths that need no admin key, because process supervisors have none. */
 const PROBES: ReadonlyArray<string> = ["/health", "/ready"]
 
 const exposureOf = (path: string, route: Route | undefined): Exposure => {
@@ -92,7 +93,10 @@ const answer = (
     )
   })
 
-/** Probes need no token, so the response has only the kinds of problems: their messages name topics and files. */
+/**
+ * Responds to a readiness probe. Probes need no key, so the response lists only the kinds of problems: their messages
+ * name topics and files.
+ */
 const readiness = (exchange: HttpExchange, node: Door["node"]): Effect.Effect<void> => {
   if (node === undefined) return reply(exchange, 503, { status: "starting" })
   const { all, isUnavailable } = Context.get(node, NodeHealth)
@@ -101,7 +105,7 @@ const readiness = (exchange: HttpExchange, node: Door["node"]): Effect.Effect<vo
   return reply(exchange, isUnavailable ? 503 : 200, { status: isUnavailable ? "unavailable" : "ready", ...found })
 }
 
-/** Without its query, and without a last slash, which some clients add. */
+/** Returns the path without the query, and without the trailing slash that some clients add. */
 const pathOf = (url: string): string => url.replace(/\?.*$/s, "").replace(/(.)\/$/, "$1")
 
 const refused = (exchange: HttpExchange, { status, _tag, message }: Fault): Effect.Effect<void> =>
@@ -109,5 +113,5 @@ const refused = (exchange: HttpExchange, { status, _tag, message }: Fault): Effe
 
 const unknown = (path: string): string => {
   const known = [...PROBES, ...routePaths(), "/api"]
-  return `There is no ${path} here. There are ${known.slice(0, -1).join(", ")} and ${known.at(-1)}.`
+  return `Unknown path ${path}. The paths are ${known.slice(0, -1).join(", ")} and ${known.at(-1)}.`
 }

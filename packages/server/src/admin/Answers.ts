@@ -1,8 +1,8 @@
-/** Plain JSON answers of the admin port. */
+/** Helpers for the plain JSON responses of the admin port. */
 import { Effect } from "effect"
 import type { HttpExchange } from "../io/HttpPort.ts"
 
-/** `no-store`: what is told is of this moment. `nosniff`: no browser makes a page of it. */
+/** `no-store`, because responses describe the current state. `nosniff`, so that no browser renders them as a page. */
 const HEADERS = {
   "content-type": "application/json; charset=utf-8",
   "cache-control": "no-store",
@@ -17,17 +17,17 @@ export const reply = (exchange: HttpExchange, status: number, value: unknown): E
     exchange.end(json(value))
   })
 
-/** Does nothing when the answer has begun: it then ends where it was. */
+/** Sends an error response. If the response has already started, it only ends it. */
 export const refuse = (exchange: HttpExchange, status: number, tag: string, message: string): void => {
   if (exchange.hasBegun()) return exchange.end()
   exchange.begin(status, status === 401 ? { ...HEADERS, "www-authenticate": "Bearer" } : HEADERS)
   exchange.end(json({ _tag: tag, message }))
 }
 
-/** Answers of many lines, one JSON value each. */
+/** The headers of an NDJSON response. */
 export const LINES = { ...HEADERS, "content-type": "application/x-ndjson; charset=utf-8" }
 
-/** Why a call was not answered, with the status that says so. */
+/** An error response, with its HTTP status. */
 export interface Fault {
   readonly status: number
   readonly _tag: string

@@ -1,10 +1,10 @@
-/** The cluster as a whole, and where its partitions are to be. */
+/** Admin handlers for cluster health and replica placement. */
 import { Effect } from "effect"
 import * as ClusterAdmin from "../client/kafka/ClusterAdmin.ts"
 import { clusterHealth } from "../client/kafka/ClusterHealth.ts"
 import type { OwnKafka } from "./OwnKafka.ts"
 
-/** As the contract says. */
+/** The limit that the admin API documents. */
 const TROUBLE_MAX = 1_000
 
 export const clusterHandlers = (kafka: OwnKafka) => ({

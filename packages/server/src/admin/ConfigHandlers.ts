@@ -1,11 +1,11 @@
-/** Configs, with where each value comes from. */
+/** Admin handlers for configs, including the source of each value. */
 import { Effect } from "effect"
 import * as ConfigAdmin from "../client/kafka/ConfigAdmin.ts"
 import type { OwnKafka } from "./OwnKafka.ts"
 
 type Source = "topic" | "broker" | "all brokers" | "node settings" | "group" | "default"
 
-/** Kafka's numbers. */
+/** The sources, by Kafka's `ConfigSource` id. */
 const SOURCES: Readonly<Record<number, Source>> = {
   1: "topic",
   2: "broker",

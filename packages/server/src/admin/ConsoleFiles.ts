@@ -1,6 +1,6 @@
 /**
- * The files of the web console, by path. In a checkout they are built when somebody opens it; the build of the package puts them
- * in the place of this module.
+ * The files of the web console, by path. In a checkout they are built when the console is first opened. The package
+ * build replaces this module with the built files.
  */
 import { buildConsole, type ConsoleFiles } from "../../../console/build.ts"
 

@@ -1,10 +1,10 @@
-/** Orders for the nodes of `cluster dev`: carried to the process that runs them all. */
+/** Admin handlers for `cluster dev`. They forward commands to the parent process that runs all nodes. */
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { DevAction } from "@chronik-effect/core/admin/DevRpcs.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 
-const NO_DEV = 'Only the nodes of "chronik-effect cluster dev" take such orders.'
+const NO_DEV = 'Only the nodes of "chronik-effect cluster dev" accept this command.'
 
 export const devHandlers = Effect.map(NodeConfig, ({ dev }) => ({
   DevNodes: () => (dev === undefined ? Effect.succeed(null) : Effect.promise(() => dev.nodes())),

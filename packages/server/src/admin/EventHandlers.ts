@@ -1,4 +1,6 @@
-/** `Events`: each reader has a position in the node's log of events, and nothing is kept for him. */
+/**
+ * The admin handler for `Events`. Each reader has a position in the node's event log; nothing is buffered per reader.
+ */
 import type { ClusterEvent } from "@chronik-effect/core/admin/EventRpcs.ts"
 import { Effect, Stream } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
@@ -24,7 +26,7 @@ export const eventHandlers = Effect.gen(function* () {
     id,
     atMicros: monotonicMicros(),
     kind: "missed",
-    text: `${missed} events are missing here: they came faster than they were read.`,
+    text: `${missed} events were dropped because the reader was too slow.`,
     facts: {}
   })
 

@@ -1,12 +1,14 @@
-/** A stream of what somebody writes down, for readers that each have a position in it: nothing is kept for one that is slow. */
+/**
+ * Streams the entries of an in-memory log. Each reader has its own position, and nothing is buffered for a slow reader.
+ */
 import { Effect, Option, Queue, Stream } from "effect"
 
 export interface Followed<A> {
-  /** Calls back with whatever is written, until the returned function is called. */
+  /** Calls the listener on each write, until the returned function is called. */
   readonly listen: (listener: () => void) => () => void
-  /** The position behind the newest. */
+  /** Returns the position after the newest entry. */
   readonly next: () => number
-  /** From a position on, as far as it is still there. */
+  /** Returns the entries from a position on that are still retained. */
   readonly from: (position: number) => ReadonlyArray<A>
 }
 

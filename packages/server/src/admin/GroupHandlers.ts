@@ -1,4 +1,4 @@
-/** Consumer groups. */
+/** Admin handlers for consumer groups. */
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { ResetTo } from "@chronik-effect/core/admin/GroupRpcs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -7,9 +7,9 @@ import * as GroupAdmin from "../client/kafka/GroupAdmin.ts"
 import { groupPositions, lagOf, planReset, type ResetTarget } from "../client/kafka/GroupPositions.ts"
 import { type OwnKafka, pageOf } from "./OwnKafka.ts"
 
-/** Groups whose lag is summed at once; each asks for the ends of its partitions. */
+/** The number of groups whose lag is computed concurrently. Each group requests the end offsets of its partitions. */
 const CONCURRENCY = 4
-/** As in Kafka's protocol. */
+/** The value that Kafka's protocol uses. */
 const UNKNOWN_OFFSET = -1
 
 interface ResetAsked {
@@ -94,7 +94,9 @@ export const groupHandlers = (kafka: OwnKafka) => {
   }
 }
 
-/** The broker would say UNKNOWN_MEMBER_ID, which tells nobody what to do. */
+/**
+ * Fails if the group has members. The broker would return UNKNOWN_MEMBER_ID, which does not tell the user what to do.
+ */
 const refuseWithMembers = (kafka: OwnKafka, group: string) =>
   Effect.gen(function* () {
     const members = yield* kafka((client) =>
@@ -105,6 +107,6 @@ const refuseWithMembers = (kafka: OwnKafka, group: string) =>
     )
     if (members === 0) return
     return yield* new InvalidInput({
-      message: `Group "${group}" has ${members} ${members === 1 ? "member" : "members"}. Offsets are reset while nobody reads: stop them first.`
+      message: `Cannot reset the offsets of group "${group}": it has ${members} active ` + `${members === 1 ? "member" : "members"}. Stop its consumers first.`
     })
   })

@@ -1,10 +1,10 @@
 /**
- * Who may ask on the admin port.
+ * Access control for the admin port.
  *
- * A web page of another origin must not steer a broker through its reader's browser: such requests carry an `Origin`, a
- * `Sec-Fetch-Site` or, when a foreign name was made to point at this machine, a `Host` that is not ours. Where a key is set, it is
- * asked for; without one the port listens on the loopback interface only, which the command line sees to. That includes a port
- * with generated keys.
+ * A web page from another origin must not control a broker through the user's browser. Such requests are recognized by
+ * their `Origin` or `Sec-Fetch-Site` header or, after DNS rebinding, by a foreign `Host`. If an admin key is
+ * configured, requests must present it. Otherwise the command line ensures that the port listens only on loopback, even
+ * if the node generates keys.
  */
 import type { AdminSetting } from "../config/NodeConfig.ts"
 import { keyedHash, nonce, sameHash } from "../io/Secret.ts"
@@ -17,15 +17,18 @@ export interface Refusal {
 
 type Headers = Readonly<Record<string, string | ReadonlyArray<string> | undefined>>
 
-/** Names by which this machine calls itself. */
+/** The loopback host names. */
 const OWN_HOST = /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d+)?$/i
 
 const forbidden = (message: string): Refusal => ({ status: 403, _tag: "Forbidden", message })
 
-/** With a proxy before the port that speaks TLS, the page came by https. */
+/** Strips either scheme, because the page is served over https behind a proxy that terminates TLS. */
 const hostOf = (origin: string | ReadonlyArray<string>): string => String(origin).replace(/^https?:\/\//, "")
 
-/** Somebody follows a link to a page that is the same for all: what it links from cannot see what comes. */
+/**
+ * Returns whether the user is following a link. That is safe for a public page, because the linking site cannot read
+ * the response.
+ */
 const followsLink = (headers: Headers): boolean =>
   headers.origin === undefined && headers["sec-fetch-mode"] === "navigate" && headers["sec-fetch-dest"] === "document"
 
@@ -34,12 +37,15 @@ const foreignPage = (headers: Headers, isPublic: boolean): Refusal | undefined =
   const { host, origin } = headers
   const site = headers["sec-fetch-site"]
   if (site === "cross-site" || site === "same-site" || (origin !== undefined && hostOf(origin) !== host)) {
-    return forbidden(`A web page of ${origin ?? "another site"} may not talk to this node.`)
+    return forbidden(`Cross-origin requests from ${origin ?? "another site"} are not allowed.`)
   }
   return undefined
 }
 
-/** `metrics` need a key only if the operator has set one, so a generated key does not stop a local Prometheus. */
+/**
+ * The access level of a path. `metrics` needs a key only if the operator has set one, so a generated key does not lock
+ * out a local Prometheus.
+ */
 export type Exposure = "public" | "metrics" | "private"
 
 export type Guard = (headers: Headers, exposure: Exposure) => Refusal | undefined
@@ -51,7 +57,7 @@ export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
   const hashOf = (text: Uint8Array) => keyedHash(salt, text)
   const expected = (key === undefined ? generated?.accepted : [key])?.map(hashOf)
   const where =
-    key === undefined ? " The node generated it: see admin.key in its data directory, or its start report." : ""
+    key === undefined ? " The node generated the key: see admin.key in its data directory, or its startup output." : ""
   const wrongKey = (headers: Headers): Refusal | undefined => {
     if (expected === undefined) return undefined
     const given = /^Bearer +(\S+) *$/i.exec(String(headers.authorization ?? ""))?.[1]
@@ -59,7 +65,7 @@ export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
     if (given !== undefined && expected.some((one) => sameHash(hash, one))) return undefined
     const message =
       given === undefined
-        ? `This node asks for its admin key: give it with --admin-key-file, or as the header Authorization: Bearer KEY.${where}`
+        ? "This node requires its admin key. Pass it with --admin-key-file, or in the header Authorization: " + `Bearer KEY.${where}`
         : "This is not the admin key of this node."
     return { status: 401, _tag: "Unauthorized", message }
   }
@@ -68,7 +74,7 @@ export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
     if (page !== undefined) return page
     if (key === undefined && !OWN_HOST.test(String(headers.host ?? ""))) {
       return forbidden(
-        `The admin port was asked for as "${headers.host ?? ""}", and without --admin-key-file it answers to localhost only.`
+        `The request's Host header is "${headers.host ?? ""}", but without --admin-key-file the admin port ` + "accepts only localhost."
       )
     }
     const needsKey = exposure === "private" || (exposure === "metrics" && key !== undefined)

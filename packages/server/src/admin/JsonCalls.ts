@@ -1,8 +1,9 @@
 /**
- * `/api/<Call>`: a call of the contract as plain JSON, for curl and for web pages.
+ * `/api/<Call>`: serves an admin call as plain JSON, for curl and web pages.
  *
- * What a call answers is the body, a stream is one value a line, and an error is `{ "_tag", "message" }` with a status that fits. A stream
- * that fails when its answer has begun ends with the line `{ "failed": … }`; empty lines say that it goes on.
+ * The body is the call's result, or NDJSON for a stream. An error is `{ "_tag", "message" }` with a matching HTTP
+ * status. A stream that fails after its response has started ends with the line `{ "failed": … }`. Blank lines are
+ * keep-alives.
  */
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect, Result } from "effect"
@@ -81,5 +82,5 @@ const outcomeOf = (
     const tag = error._tag ?? "InvalidInput"
     return fault(STATUS[tag] ?? 400, tag, error.message ?? tag)
   }
-  return fault(500, "Defect", "The call failed; this is a defect of the node, and its log says more.")
+  return fault(500, "Defect", "The call failed with an internal error. See the node's log for details.")
 }

@@ -1,27 +1,28 @@
 /**
- * What a plain JSON call is given: the body of a POST, or the query of a GET (`/api/Traces?api=Produce&limit=5`).
+ * Reads the payload of a plain JSON call from the body of a POST or the query of a GET
+ * (`/api/Traces?api=Produce&limit=5`).
  *
- * A GET may only ask for what changes nothing: a browser sends one for any link or picture of any page.
+ * GET is allowed only for read-only calls, because any page can make a browser send a GET with a link or an image.
  */
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect, Result, Schema, SchemaAST } from "effect"
 import type { HttpExchange } from "../io/HttpPort.ts"
 import { type Fault, fault } from "./Answers.ts"
 
-/** The payload as `effect/rpc` takes it in JSON. */
+/** Returns the payload in the JSON encoding that `effect/rpc` expects. */
 export const payloadOf = (exchange: HttpExchange, tag: string): Effect.Effect<Result.Result<unknown, Fault>> => {
   const rpc = AdminRpcs.requests.get(tag)
   if (rpc === undefined) {
-    return refused(404, "UnknownCall", `There is no call "${tag}"; GET /api lists those that there are.`)
+    return refused(404, "UnknownCall", `Unknown call "${tag}". GET /api lists all calls.`)
   }
   const schema = rpc.payloadSchema
   if (exchange.method === "GET") {
     if (AdminViews.requests.has(tag)) return fromQuery(exchange.url, schema)
-    return refused(405, "InvalidInput", `${tag} changes something: ask for it with POST.`)
+    return refused(405, "InvalidInput", `${tag} is not read-only, so it requires POST.`)
   }
-  if (exchange.method !== "POST") return refused(405, "InvalidInput", "A call is made with GET or POST.")
+  if (exchange.method !== "POST") return refused(405, "InvalidInput", "The method must be GET or POST.")
   if (!/^application\/json\b/i.test(String(exchange.headers["content-type"] ?? ""))) {
-    return refused(415, "InvalidInput", 'The payload is JSON: send it with "content-type: application/json".')
+    return refused(415, "InvalidInput", 'The payload must be JSON. Send it with "content-type: application/json".')
   }
   return Effect.map(Effect.result(exchange.body), (body) =>
     Result.isFailure(body)
@@ -40,11 +41,11 @@ const fromBody = (body: string, schema: Schema.Top): Result.Result<unknown, Faul
   return Result.try({
     try: () => JSON.parse(body) as unknown,
     catch: (error) =>
-      fault(400, "InvalidInput", `The payload is no JSON: ${error instanceof Error ? error.message : error}`)
+      fault(400, "InvalidInput", `The payload is not valid JSON: ${error instanceof Error ? error.message : error}`)
   })
 }
 
-/** `a=1&b=x`, and a name twice for a list. */
+/** Parses a query such as `a=1&b=x`. A repeated name becomes a list. */
 const fromQuery = (url: string, schema: Schema.Top): Effect.Effect<Result.Result<unknown, Fault>> => {
   if (isNothing(schema)) return Effect.succeed(Result.succeed(null))
   const query: Record<string, string | Array<string>> = {}

@@ -1,4 +1,7 @@
-/** Who belongs to the cluster, who is its controller, and each node's share. Orders are answered when the metadata has them. */
+/**
+ * Admin handlers for cluster membership, controller transfer and replica balancing. A call returns once the change is
+ * in the metadata.
+ */
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { AddNode, RemoveNode, SetReplicationFactor } from "@chronik-effect/core/admin/ClusterRpcs.ts"
 import { Effect } from "effect"

@@ -1,4 +1,4 @@
-/** The inside of this node: its fibers, and everything that it counts. */
+/** Admin handlers for this node's fibers and metrics. */
 import { Effect } from "effect"
 import { Fibers } from "../observe/Fibers.ts"
 import type { Sample } from "../observe/MetricPage.ts"

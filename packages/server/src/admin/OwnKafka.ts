@@ -1,6 +1,6 @@
 /**
- * The node's own Kafka client: what Kafka's protocol has for operators is done through it, so that the admin port and Kafka's
- * tools never differ, and a call works on whichever node it is asked for.
+ * The node's internal Kafka client. The admin port uses it for every operation that Kafka's protocol offers, so the
+ * port never disagrees with Kafka's tools, and a call works on any node.
  */
 
 import { InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
@@ -16,7 +16,7 @@ import { nodePrincipal } from "../security/NodeLogin.ts"
 
 const TIMEOUT_MS = 15_000
 const PASS_OVER_MS = 2_000
-/** Stands for this node. No network has such a name. */
+/** A placeholder host for this node. The `.invalid` domain never resolves. */
 const HERE = "this-node.invalid"
 
 const UNKNOWN: ReadonlySet<number> = new Set([
@@ -31,11 +31,14 @@ export interface OwnKafka {
   <A>(
     call: (client: KafkaClient) => Effect.Effect<A, ClientError>
   ): Effect.Effect<A, InvalidInput | NotFound | Unavailable>
-  /** One with connections of its own, for who waits: a broker answers the requests of a connection in their order. */
+  /**
+   * Creates a client with separate connections, for callers that long-poll: a broker handles the requests on a
+   * connection in order.
+   */
   readonly another: Effect.Effect<KafkaClient, never, Scope.Scope>
 }
 
-/** Connects with the first call; the connections end with the scope. */
+/** Creates the client. It connects on the first call, and its connections close with the scope. */
 export const makeOwnKafka = Effect.gen(function* () {
   const { nodeId } = yield* NodeConfig
   const listener = yield* KafkaListener
@@ -52,7 +55,7 @@ export const makeOwnKafka = Effect.gen(function* () {
     passOverMs: PASS_OVER_MS,
     ...others,
     connect,
-    // This node is asked without a way around the network, where clients may have to log in.
+    // This node is reached in process, because its listeners may require authentication.
     reach: (broker) => (broker.nodeId === nodeId ? { nodeId, host: HERE, port: listener.port } : others.reach(broker))
   }).pipe(Effect.orDie)
   const client = yield* another
@@ -68,7 +71,9 @@ export const adminErrorOf = ({ code, message, retriable }: ClientError): Invalid
 
 const LIMIT = 100
 
-/** The first `limit` whose name has `search` in it, whatever its case, and how many there are beyond. */
+/**
+ * Returns the first `limit` items whose name contains `search` (case-insensitive), and the number of further matches.
+ */
 export const pageOf = <A>(
   all: Iterable<A>,
   nameOf: (one: A) => string,

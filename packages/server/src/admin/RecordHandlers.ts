@@ -1,4 +1,4 @@
-/** Records of a topic: looked through, followed, and written. */
+/** Admin handlers that search, tail, write and delete the records of a topic. */
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { ReadFrom, RecordToWrite, RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -11,7 +11,7 @@ import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "../cli
 import { adminErrorOf, type OwnKafka } from "./OwnKafka.ts"
 
 const VALUE_BYTES_MAX = 65_536
-/** Partitions whose beginnings are looked for at once. */
+/** The number of partitions whose start offsets are looked up concurrently. */
 const CONCURRENCY = 16
 
 interface RecordsAsked {
@@ -34,13 +34,16 @@ const startOf = (from: typeof ReadFrom.Type): StartAt => {
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 const lenient = new TextDecoder()
 
-/** Text, or undefined where the bytes are none. A cut may go through a character: what is left of it is dropped. */
+/**
+ * Decodes UTF-8, or returns undefined if the bytes are invalid. Truncation may split a character; its remainder is
+ * dropped.
+ */
 const textOf = (bytes: Uint8Array, cut: boolean): string | undefined => {
   for (let dropped = 0; dropped < (cut ? 4 : 1); dropped++) {
     try {
       return strict.decode(bytes.subarray(0, bytes.length - dropped))
     } catch {
-      // Tried again without the last byte.
+      // Retry without the last byte.
     }
   }
   return undefined
@@ -81,7 +84,7 @@ export const viewOf = (topic: string, record: FoundRecord, valueBytesMax: number
   }
 }
 
-/** Whether `search` is in it, whatever the case. */
+/** Returns whether the record contains `search`, ignoring case. */
 const has = (record: FoundRecord, search: string): boolean => {
   const holds = (bytes: Uint8Array | null) => bytes !== null && lenient.decode(bytes).toLowerCase().includes(search)
   return (
@@ -91,7 +94,7 @@ const has = (record: FoundRecord, search: string): boolean => {
   )
 }
 
-/** What was found, and the partitions that are not at their end yet. */
+/** The records found, and the partitions that have more to read. */
 type Page = readonly [ReadonlyArray<FoundRecord>, Option.Option<ReadonlyArray<number>>]
 
 const readTopic = (kafka: OwnKafka, asked: RecordsAsked) =>
@@ -102,7 +105,7 @@ const readTopic = (kafka: OwnKafka, asked: RecordsAsked) =>
     const partitions = asked.partitions ?? known
     const unknown = partitions.find((partition) => !known.includes(partition))
     if (unknown !== undefined) {
-      const message = `Topic "${topic}" has no partition ${unknown}: it has ${known.length}, from 0.`
+      const message = `Topic "${topic}" has no partition ${unknown}. Its partitions are 0 to ${known.length - 1}.`
       return yield* new InvalidInput({ message })
     }
     const start = startOf(asked.from ?? (follow ? "latest" : "earliest"))
@@ -124,7 +127,7 @@ const readTopic = (kafka: OwnKafka, asked: RecordsAsked) =>
         const wanted = found.filter(
           (record) => record.offset < endOf(record.partition) && (search === "" || has(record, search))
         )
-        // What an open transaction holds back is not waited for.
+        // Do not wait for records that an open transaction holds back.
         const isOver = !follow && [...reader.positions.values()].join() === before
         return [wanted, isOver ? Option.none() : Option.some(open.filter(isOpen))] satisfies Page as Page
       })
@@ -155,7 +158,7 @@ const hasInvalidBase64 = (record: typeof RecordToWrite.Type): boolean =>
     ...(record.headers ?? []).map(({ valueBase64 }) => valueBase64)
   ].some((text) => typeof text === "string" && decodeBase64(text) === undefined)
 
-/** In Kafka's protocol: the end. */
+/** The offset that means the high watermark in Kafka's protocol. */
 const ALL = -1
 
 interface DeletionAsked {

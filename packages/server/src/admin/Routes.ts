@@ -1,7 +1,7 @@
 /**
- * What the admin port answers beside the calls of the contract: texts for machines, and pages.
+ * The routes of the admin port other than the admin calls: the metrics page and the web console.
  *
- * A route is answered while the node serves. What is dear to load it imports when it is asked.
+ * Routes are available only while the node serves clients. A route imports expensive modules on first use.
  */
 import { Effect } from "effect"
 import type { HttpExchange } from "../io/HttpPort.ts"
@@ -10,12 +10,12 @@ import { refuse } from "./Answers.ts"
 import { type MetricServices, metricsText } from "./metrics/Metrics.ts"
 
 export interface Route {
-  /** Whoever reaches the port may have it: nothing in it tells of this node. */
+  /** Whether the route needs no admin key, because it reveals nothing about this node. */
   readonly isPublic?: boolean
   readonly answer: (exchange: HttpExchange) => Effect.Effect<void, never, RouteServices>
 }
 
-/** What the routes ask the node for. */
+/** The node services that the routes require. */
 export type RouteServices = MetricServices
 
 const METRIC_HEADERS = {
@@ -24,7 +24,7 @@ const METRIC_HEADERS = {
   "x-content-type-options": "nosniff"
 }
 
-/** The page loads nothing from elsewhere, is framed by nobody, and sends its forms nowhere. */
+/** The console loads nothing from other origins, cannot be framed, and submits no forms. */
 const CONSOLE_HEADERS = {
   "cache-control": "no-cache",
   "content-security-policy":
@@ -41,7 +41,7 @@ const CONSOLE_TYPES: Readonly<Record<string, string>> = {
   "/console/icon.svg": "image/svg+xml"
 }
 
-/** The web console: files that are the same for every node. All that they show comes over the calls. */
+/** The web console. Its files are the same for every node; all data comes from admin calls. */
 const console: Route = {
   isPublic: true,
   answer: (exchange) =>
@@ -50,7 +50,7 @@ const console: Route = {
       (files) => {
         const path = exchange.url.replace(/\?.*$/s, "")
         const type = Object.hasOwn(CONSOLE_TYPES, path) ? CONSOLE_TYPES[path] : undefined
-        if (type === undefined) return refuse(exchange, 404, "NotFound", `The console has no ${path}.`)
+        if (type === undefined) return refuse(exchange, 404, "NotFound", `The console has no file ${path}.`)
         exchange.begin(200, { ...CONSOLE_HEADERS, "content-type": `${type}; charset=utf-8` })
         exchange.end(files[path])
       }
@@ -65,7 +65,7 @@ const metrics: Route = {
     })
 }
 
-/** By path; one that ends with `/` answers for all below it. */
+/** The routes by path. A path that ends with `/` also matches everything below it. */
 const ROUTES: Readonly<Record<string, Route>> = {
   "/": console,
   "/console/": console,

@@ -1,5 +1,5 @@
 /**
- * `POST /rpc`: the messages of `effect/rpc`, one JSON value a line in both directions, as its own HTTP client speaks it.
+ * `POST /rpc`: serves `effect/rpc` messages as NDJSON in both directions, as Effect's RPC HTTP client expects.
  */
 import { Effect } from "effect"
 import { type RpcMessage, RpcSerialization } from "effect/rpc"
@@ -9,12 +9,12 @@ import { LINES, refuse } from "./Answers.ts"
 
 export const callOverRpc = (exchange: HttpExchange, calls: AdminCalls): Effect.Effect<void> =>
   Effect.gen(function* () {
-    if (exchange.method !== "POST") return refuse(exchange, 405, "InvalidInput", "Calls are made with POST.")
+    if (exchange.method !== "POST") return refuse(exchange, 405, "InvalidInput", "The method must be POST.")
     const body = yield* Effect.result(exchange.body)
     if (body._tag === "Failure") return refuse(exchange, body.failure.status, "InvalidInput", body.failure.message)
     const parser = RpcSerialization.ndjson.makeUnsafe()
     const messages = messagesOf(parser, body.success)
-    if (messages === undefined) return refuse(exchange, 400, "InvalidInput", "The body is no JSON message a line.")
+    if (messages === undefined) return refuse(exchange, 400, "InvalidInput", "The body must contain one JSON message per line.")
     exchange.begin(200, LINES)
     yield* Effect.callback<void>((resume) => {
       const { leave } = calls.enter(

@@ -1,4 +1,4 @@
-/** `Status`: what this node is, and who else is in its cluster. */
+/** The admin handler for `Status`, which describes this node and lists the nodes of its cluster. */
 import type { BrokerImage, EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"

@@ -1,4 +1,4 @@
-/** Topics. What the metadata tells is read from it; changes go the way of Kafka's clients. */
+/** Admin handlers for topics. They read from the metadata image, and make changes through the Kafka protocol. */
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Effect } from "effect"
@@ -52,7 +52,7 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: OwnKafka) {
     Topic: ({ topic: name }: { readonly topic: string }) =>
       Effect.gen(function* () {
         const topic = image().topic(name)
-        if (topic === undefined) return yield* new NotFound({ message: `There is no topic "${name}".` })
+        if (topic === undefined) return yield* new NotFound({ message: `Topic "${name}" does not exist.` })
         const positions = yield* kafka((client) =>
           Effect.forEach(topic.partitions, (one) => positionOf(client, name, one), { concurrency: CONCURRENCY })
         )

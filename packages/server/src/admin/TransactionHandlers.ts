@@ -1,4 +1,4 @@
-/** Transactions: which there are, and an end for those that hang. */
+/** Admin handlers that list transactions and abort hanging ones. */
 import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { AbortTransaction, Transactions } from "@chronik-effect/core/admin/TransactionRpcs.ts"
 import { Effect } from "effect"
@@ -6,7 +6,7 @@ import type { Rpc } from "effect/rpc"
 import * as TransactionAdmin from "../client/kafka/TransactionAdmin.ts"
 import { type OwnKafka, pageOf } from "./OwnKafka.ts"
 
-/** As the contract says. */
+/** The default that the admin API documents. */
 const HANGING_MS = 15 * 60_000
 
 const summaryOf = ({ transactionalId, transactionState, producerId }: TransactionAdmin.ListedTransaction) => ({
@@ -45,12 +45,12 @@ export const transactionHandlers = (kafka: OwnKafka) => ({
     yield* kafka((client) => client.placement(topic, true))
     const open = yield* kafka((client) => TransactionAdmin.openTransactions(client, topic, partition))
     const found = open.find(({ producer }) => producer.currentTxnStartOffset === offset)
-    if (found === undefined) return yield* new NotFound({ message: `No open transaction begins at ${place}.` })
-    // Aborted here and committed in its other partitions, it would be half a transaction.
+    if (found === undefined) return yield* new NotFound({ message: `No open transaction starts at ${place}.` })
+    // A live transaction could be aborted here and committed in its other partitions, which would break atomicity.
     const hanging = yield* kafka((client) => TransactionAdmin.hangingAmong(client, [found]))
     if (hanging.length === 0) {
       return yield* new InvalidInput({
-        message: `The transaction at ${place} does not hang: its coordinator will end it.`
+        message: `The transaction at ${place} is not hanging: its coordinator will complete it.`
       })
     }
     yield* kafka((client) => TransactionAdmin.abortTransaction(client, found))

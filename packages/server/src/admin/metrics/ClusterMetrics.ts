@@ -1,4 +1,4 @@
-/** The metadata log, the other nodes, this node's health, and how far the followers of its partitions are behind. */
+/** Metrics for the metadata log, the other nodes, this node's health, and follower lag. */
 import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import { PROBLEM_KINDS } from "@chronik-effect/core/node/Problem.ts"
 import type { QuorumState } from "../../metadata/MetadataLog.ts"
@@ -15,23 +15,23 @@ export const clusterMetrics = (
 ): void => {
   page.gauge(
     "chronik_metadata_leader",
-    "1 where this node leads the metadata log.",
+    "1 if this node leads the metadata log (is the controller), otherwise 0.",
     quorum.leader?.node === nodeId ? 1 : 0
   )
-  page.gauge("chronik_metadata_has_leader", "1 while this node knows a leader.", quorum.leader === undefined ? 0 : 1)
-  page.counter("chronik_metadata_term_total", "Elections of the metadata log's leader, won or not.", quorum.term)
+  page.gauge("chronik_metadata_has_leader", "1 if this node knows a leader of the metadata log, otherwise 0.", quorum.leader === undefined ? 0 : 1)
+  page.counter("chronik_metadata_term_total", "Current term of the metadata log. It increases with each election, successful or not.", quorum.term)
   page.counter(
     "chronik_metadata_offset_total",
-    "Entries of the metadata log that are committed.",
+    "Committed entries in the metadata log.",
     quorum.committedOffset
   )
-  page.gauge("chronik_nodes_fenced", "Nodes that the cluster does not hear of.", fenced)
-  page.histograms("chronik_metadata_change_seconds", "From a change of metadata until it is in force here.", 1e-6, [
+  page.gauge("chronik_nodes_fenced", "Nodes that are fenced because the controller receives no heartbeats from them.", fenced)
+  page.histograms("chronik_metadata_change_seconds", "Time from proposing a metadata change until this node has applied it.", 1e-6, [
     [{}, measures.proposals]
   ])
 }
 
-/** From the same report as `cluster status`. */
+/** Adds the health metrics, which come from the same report as `cluster status`. */
 export const healthMetrics = (page: MetricPage, node: number, report: ReadonlyArray<HealthItem>): void => {
   const problems = report.filter((found) => found.item === "problem")
   const partitions = report.filter((found) => found.item === "partition")
@@ -43,17 +43,17 @@ export const healthMetrics = (page: MetricPage, node: number, report: ReadonlyAr
   )
   page.gauge(
     "chronik_partitions_rejecting_writes",
-    "Partitions led here that reject acks=all, for any reason.",
+    "Partitions led by this node that reject writes with acks=all, for any reason.",
     partitions.filter(({ rejectsWrites }) => rejectsWrites).length
   )
   page.gauge(
     "chronik_partitions_under_replicated",
-    "Partitions led here with a replica that is behind or missing.",
+    "Partitions led by this node with a lagging or missing replica.",
     partitions.filter(({ behind }) => behind.length > 0).length
   )
 }
 
-/** By node, of all partitions that this one leads. */
+/** Adds the lag of each follower node across the partitions that this node leads. */
 export const replicaMetrics = (page: MetricPage, replication: Replication | undefined): void => {
   const lags = new Map<number, { records: number; most: number }>()
   for (const { replica, placed } of replication?.hosting.hosted.values() ?? []) {
@@ -70,8 +70,8 @@ export const replicaMetrics = (page: MetricPage, replication: Replication | unde
   page.labelled(
     "chronik_replica_lag_records",
     "gauge",
-    "Records that a follower lacks, all partitions led here.",
+    "Follower lag in records, summed over the partitions led by this node.",
     of("records")
   )
-  page.labelled("chronik_replica_lag_records_max", "gauge", "The same of the partition that lacks most.", of("most"))
+  page.labelled("chronik_replica_lag_records_max", "gauge", "Largest follower lag in records among the partitions led by this node.", of("most"))
 }

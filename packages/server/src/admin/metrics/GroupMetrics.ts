@@ -1,8 +1,8 @@
 /**
- * Consumer groups that this node coordinates, and how far they are behind.
+ * Metrics for the consumer groups that this node coordinates, including their lag.
  *
- * **Bounds** `GROUPS_MAX` rows: those that lag most. Partitions of which this node has no replica are not counted, since only
- * others know their end.
+ * **Bounds** Only the `GROUPS_MAX` series with the largest lag are exported. Partitions without a replica on this node
+ * are not counted, because only other nodes know their end offsets.
  */
 import type { GroupSummary } from "@chronik-effect/core/group/GroupViews.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
@@ -10,7 +10,7 @@ import type { Partitions } from "../../replication/Partitions.ts"
 
 export const GROUPS_MAX = 200
 
-/** What a group may read at most, as far as it is known here. */
+/** Returns a lookup of the high watermarks that this node knows. */
 export const endOffsets =
   (partitions: Partitions["Service"]) =>
   (topic: string, partition: number): number | undefined =>
@@ -22,7 +22,7 @@ export const groupMetrics = (page: MetricPage, groups: ReadonlyArray<GroupSummar
   page.labelled(
     "chronik_groups",
     "gauge",
-    "Groups that this node coordinates, by state.",
+    "Groups coordinated by this node, by state.",
     Array.from(states, ([state, count]) => [{ state }, count] as const)
   )
   const lags = groups.flatMap(({ groupId, topics }) =>
@@ -31,12 +31,12 @@ export const groupMetrics = (page: MetricPage, groups: ReadonlyArray<GroupSummar
   page.labelled(
     "chronik_group_lag_records",
     "gauge",
-    `Records between what a group has committed and the end. The ${GROUPS_MAX} greatest.`,
+    `Consumer lag in records, by group and topic. Limited to the ${GROUPS_MAX} largest values.`,
     lags.sort((a, b) => b[1] - a[1]).slice(0, GROUPS_MAX)
   )
   page.gauge(
     "chronik_group_lag_records_unnamed",
-    "Pairs of group and topic that are left out.",
+    "Group and topic pairs omitted from chronik_group_lag_records.",
     Math.max(0, lags.length - GROUPS_MAX)
   )
 }

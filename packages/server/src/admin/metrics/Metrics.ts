@@ -1,8 +1,8 @@
 /**
- * `/metrics`: everything that the node measures, put together when somebody asks.
+ * `/metrics`: collects all metrics of the node on each scrape.
  *
- * Names follow Prometheus' conventions. What floors write down as they work is in `observe/Measures`; all else is read here from
- * the services that know it.
+ * Names follow Prometheus conventions. `observe/Measures` holds the values that the layers record as they work.
+ * Everything else is read here from the service that owns it.
  */
 import { Effect } from "effect"
 import { makeHealthReport } from "../../cluster/HealthReport.ts"
@@ -29,9 +29,9 @@ import { networkMetrics, requestMetrics } from "./RequestMetrics.ts"
 import { diskMetrics, filesMetrics, scrubMetrics, walMetrics } from "./StorageMetrics.ts"
 import { topicMetrics } from "./TopicMetrics.ts"
 
-/** All of them, as they are now. */
+/** Collects the current values of all metrics. */
 export const metricsPage = Effect.gen(function* () {
-  // A node that is looked at every few seconds is watched, too.
+  // A scrape also keeps the event-loop monitor running.
   loopWatch.touch()
   const page = new MetricPage()
   const measures = yield* Measures
@@ -39,7 +39,7 @@ export const metricsPage = Effect.gen(function* () {
   const metadata = yield* MetadataStore
   const partitions = yield* Partitions
   const image = metadata.image()
-  page.labelled("chronik_node_info", "gauge", "Always 1.", [[{ node: nodeId, cluster: image.clusterId }, 1]])
+  page.labelled("chronik_node_info", "gauge", "Always 1. The labels give the node id and the cluster id.", [[{ node: nodeId, cluster: image.clusterId }, 1]])
   requestMetrics(page, measures)
   networkMetrics(page, (yield* KafkaListener).stats, (yield* ClientQuotas).muted())
   const wal = yield* Wal
@@ -53,7 +53,7 @@ export const metricsPage = Effect.gen(function* () {
   clusterMetrics(page, (yield* MetadataLog).quorum(), nodeId, fenced, measures)
   page.counter(
     "chronik_replicas_created_total",
-    "Replicas made here, those opened at the start included.",
+    "Replicas created on this node, including those opened at startup.",
     partitions.replicasCreated()
   )
   healthMetrics(page, nodeId, (yield* makeHealthReport)())
@@ -65,8 +65,8 @@ export const metricsPage = Effect.gen(function* () {
   return page
 })
 
-/** The page, to be served as `CONTENT_TYPE`. */
+/** The metrics as text, to be served as `CONTENT_TYPE`. */
 export const metricsText = Effect.map(metricsPage, (page) => page.text())
 
-/** What the page asks the node for. */
+/** The node services that the metrics require. */
 export type MetricServices = Effect.Services<typeof metricsPage>

@@ -1,4 +1,4 @@
-/** What the process, its event loop and its fibers are doing. */
+/** Metrics for the process, its event loop and its fibers. */
 import { processUse } from "../../io/Host.ts"
 import type { FiberRegistry } from "../../observe/Fibers.ts"
 import { type LoopWatch, loopWatch } from "../../observe/LoopWatch.ts"
@@ -8,24 +8,24 @@ const MICROS = 1e-6
 
 export const processMetrics = (page: MetricPage): void => {
   const use = processUse()
-  page.counter("process_cpu_seconds_total", "Processor time, of all threads.", use.cpuSeconds)
-  page.gauge("process_resident_memory_bytes", "Memory that the process occupies.", use.residentBytes)
-  page.gauge("process_start_time_seconds", "When the process started, since 1970.", use.startedSeconds)
-  if (use.openFiles !== undefined) page.gauge("process_open_fds", "Open files and sockets.", use.openFiles)
-  page.gauge("chronik_heap_bytes", "JavaScript objects.", use.heapBytes)
-  page.gauge("chronik_external_memory_bytes", "Buffers and other memory outside of the heap.", use.externalBytes)
+  page.counter("process_cpu_seconds_total", "CPU time of all threads of the process.", use.cpuSeconds)
+  page.gauge("process_resident_memory_bytes", "Resident memory of the process.", use.residentBytes)
+  page.gauge("process_start_time_seconds", "Start time of the process, in seconds since the Unix epoch.", use.startedSeconds)
+  if (use.openFiles !== undefined) page.gauge("process_open_fds", "Open file descriptors, including sockets.", use.openFiles)
+  page.gauge("chronik_heap_bytes", "Memory used by the JavaScript heap.", use.heapBytes)
+  page.gauge("chronik_external_memory_bytes", "Memory used outside the JavaScript heap, such as buffers.", use.externalBytes)
 }
 
 export const loopMetrics = (page: MetricPage, { delays, collections }: LoopWatch = loopWatch): void => {
   page.histograms(
     "chronik_event_loop_delay_seconds",
-    "By how much a timer of the event loop came late, measured every 5 ms while there are requests.",
+    "Event loop delay, sampled every 5 ms while the node is handling requests.",
     MICROS,
     [[{}, delays]]
   )
   page.histograms(
     "chronik_garbage_collection_seconds",
-    "Time of each garbage collection, which stops everything else.",
+    "Duration of garbage collection pauses, by kind.",
     MICROS,
     Object.entries(collections).map(([kind, histogram]) => [{ kind }, histogram] as const)
   )
@@ -38,20 +38,20 @@ export const fiberMetrics = (page: MetricPage, fibers: FiberRegistry): void => {
   page.labelled(
     "chronik_fibers",
     "gauge",
-    "Long-lived fibers, by the part of the node.",
+    "Long-lived fibers, by component.",
     of(({ fibers }) => fibers)
   )
   page.labelled(
     "chronik_mailbox_messages",
     "gauge",
-    "Messages that wait for these fibers.",
+    "Messages waiting in fiber mailboxes, by component.",
     of(({ mailbox }) => mailbox)
   )
   page.labelled(
     "chronik_fiber_restarts_total",
     "counter",
-    "Fibers that died and were started again.",
+    "Fiber restarts after a failure, by component.",
     of(({ restarts }) => restarts)
   )
-  page.gauge("chronik_fibers_given_up", "Fibers that died too often and stay down, the last 100.", fibers.givenUp)
+  page.gauge("chronik_fibers_given_up", "Fibers that failed too often and are no longer restarted. Counts at most 100.", fibers.givenUp)
 }

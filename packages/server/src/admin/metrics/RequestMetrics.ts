@@ -1,4 +1,4 @@
-/** What clients ask, how long they wait for which stage of the answer, and what goes over the network. */
+/** Metrics for client requests, their latency by stage, and network traffic. */
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import type { TrafficStats } from "../../network/Traffic.ts"
@@ -10,20 +10,19 @@ const MICROS = 1e-6
 export const requestMetrics = (page: MetricPage, measures: MeasureSet): void => {
   page.histograms(
     "chronik_request_duration_seconds",
-    "From the last byte of a request until its answer is ready, by API. Fetch and JoinGroup wait on purpose.",
+    "Time from receiving a complete request until its response is ready, by API. Includes the intentional " + "waits of Fetch and JoinGroup.",
     MICROS,
     measures.requests().map(([key, histogram]) => [{ api: apiName(key) }, histogram] as const)
   )
   page.labelled(
     "chronik_request_errors_total",
     "counter",
-    "Answers with an error; several of one answer count once.",
+    "Responses with an error, by API and error code. A response with several errors counts once.",
     measures.errors().map(([key, code, count]) => [{ api: apiName(key), error: errorName(code) }, count] as const)
   )
   page.histograms(
     "chronik_produce_stage_seconds",
-    "Where the time of produce requests goes: append (to the log's memory), write (until its block is written), " +
-      "sync (until that is on disk), replicate (until a majority has it).",
+    "Produce latency by stage: append (to the in-memory log), write (until the WAL block is written), sync " + "(until fsync completes), replicate (until a majority has the records).",
     MICROS,
     [
       [{ stage: "append" }, measures.produceAppend],
@@ -32,23 +31,23 @@ export const requestMetrics = (page: MetricPage, measures: MeasureSet): void => 
       [{ stage: "replicate" }, measures.produceCommit]
     ]
   )
-  page.histograms("chronik_fetch_wait_seconds", "For how long fetches waited for new records.", MICROS, [
+  page.histograms("chronik_fetch_wait_seconds", "Time that fetch requests spent waiting for new records.", MICROS, [
     [{}, measures.fetchParked]
   ])
 }
 
 export const networkMetrics = (page: MetricPage, stats: TrafficStats, muted: number): void => {
-  page.gauge("chronik_connections", "Open connections of clients.", stats.connectionsOpen)
-  page.counter("chronik_connections_accepted_total", "Connections that were accepted.", stats.connectionsAccepted)
-  page.counter("chronik_connections_refused_total", "Connections beyond a limit.", stats.connectionsRefused)
-  page.labelled("chronik_connections_closed_total", "counter", "Connections that the node ended, by reason.", [
+  page.gauge("chronik_connections", "Open client connections.", stats.connectionsOpen)
+  page.counter("chronik_connections_accepted_total", "Client connections accepted.", stats.connectionsAccepted)
+  page.counter("chronik_connections_refused_total", "Client connections rejected because of a connection limit.", stats.connectionsRefused)
+  page.labelled("chronik_connections_closed_total", "counter", "Client connections closed by the node, by reason.", [
     [{ reason: "malformed" }, stats.closedMalformed],
     [{ reason: "stuck" }, stats.closedStuck],
     [{ reason: "idle" }, stats.closedIdle],
     [{ reason: "failed" }, stats.closedFailed]
   ])
-  page.gauge("chronik_connections_throttled", "Connections that are not read because of a quota.", muted)
-  page.counter("chronik_received_bytes_total", "From clients.", stats.bytesIn)
-  page.counter("chronik_sent_bytes_total", "To clients.", stats.bytesOut)
-  page.gauge("chronik_unsent_bytes", "Answers that wait for clients to read.", stats.outputBytes)
+  page.gauge("chronik_connections_throttled", "Client connections currently throttled by a quota.", muted)
+  page.counter("chronik_received_bytes_total", "Bytes received from clients.", stats.bytesIn)
+  page.counter("chronik_sent_bytes_total", "Bytes sent to clients.", stats.bytesOut)
+  page.gauge("chronik_unsent_bytes", "Response bytes waiting for clients to read them.", stats.outputBytes)
 }

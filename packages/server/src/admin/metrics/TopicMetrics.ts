@@ -1,8 +1,9 @@
 /**
- * Partitions, their replicas, and what goes through each topic.
+ * Metrics for partitions, their replicas, and per-topic traffic.
  *
- * **Bounds** a topic is a label of several families, so only `TOPICS_MAX` are named: those with the most traffic when there was
- * room, for as long as they exist, so that their counters go on. `chronik_topics_unnamed` says how many are missing.
+ * **Bounds** The topic is a label of several metrics, so at most `TOPICS_MAX` topics are exported. Free slots go to the
+ * busiest topics. A topic keeps its slot until it is deleted, so that its counters stay continuous.
+ * `chronik_topics_unnamed` counts the omitted topics.
  */
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Effect } from "effect"
@@ -13,7 +14,7 @@ import type { Partitions } from "../../replication/Partitions.ts"
 
 export const TOPICS_MAX = 100
 const MICROS = 1e-6
-/** Each looks at its batches in the log. */
+/** The number of partitions per event-loop tick. Each partition inspects its batches in the log. */
 const PARTITIONS_A_TURN = 256
 
 interface TopicSums {
@@ -34,7 +35,7 @@ const add = (sums: TopicSums, partition: Partition): void => {
   sums.partitions++
 }
 
-/** Keeps those that were named, drops the deleted, and fills up with the busiest. */
+/** Updates the set of exported topics: drops deleted topics, and fills free slots with the busiest ones. */
 const nameTopics = (named: Set<string>, topics: ReadonlyMap<string, TopicSums>): void => {
   for (const topic of named) if (!topics.has(topic)) named.delete(topic)
   if (named.size === TOPICS_MAX || named.size === topics.size) return
@@ -68,38 +69,38 @@ export const topicMetrics = Effect.fnUntraced(function* (
   }
   nameTopics(measures.namedTopics, topics)
   partitionMetrics(page, counts, image, measures)
-  page.counter("chronik_in_bytes_total", "Appended by producers and coordinators.", measures.pastBytes + all.inBytes)
-  page.counter("chronik_in_records_total", "The same in records.", measures.pastRecords + all.inRecords)
+  page.counter("chronik_in_bytes_total", "Bytes appended by producers and coordinators.", measures.pastBytes + all.inBytes)
+  page.counter("chronik_in_records_total", "Records appended by producers and coordinators.", measures.pastRecords + all.inRecords)
   const of = (value: (sums: TopicSums) => number) =>
     Array.from(measures.namedTopics, (topic) => [{ topic }, value(topics.get(topic)!)] as const)
-  const limit = `Of the ${TOPICS_MAX} busiest topics.`
+  const limit = `Limited to the ${TOPICS_MAX} busiest topics.`
   page.labelled(
     "chronik_topic_in_bytes_total",
     "counter",
-    `Appended here. ${limit}`,
+    `Bytes appended on this node, by topic. ${limit}`,
     of((sums) => sums.inBytes)
   )
   page.labelled(
     "chronik_topic_in_records_total",
     "counter",
-    `Appended here. ${limit}`,
+    `Records appended on this node, by topic. ${limit}`,
     of((sums) => sums.inRecords)
   )
   page.labelled(
     "chronik_topic_out_bytes_total",
     "counter",
-    `Sent to consumers. ${limit}`,
+    `Bytes sent to consumers, by topic. ${limit}`,
     of((sums) => sums.outBytes)
   )
   page.labelled(
     "chronik_topic_log_bytes",
     "gauge",
-    `Space of the logs here. ${limit}`,
+    `Size of the logs on this node, by topic. ${limit}`,
     of((sums) => sums.logBytes)
   )
   page.gauge(
     "chronik_topics_unnamed",
-    "Topics with partitions here that the families with topics leave out.",
+    "Topics with partitions on this node that are omitted from the per-topic metrics.",
     topics.size - measures.namedTopics.size
   )
 })
@@ -112,15 +113,15 @@ const partitionMetrics = (
 ): void => {
   let leaderless = 0
   for (const topic of image.topics()) for (const { leader } of topic.partitions) if (leader < 0) leaderless++
-  page.gauge("chronik_partitions", "Partitions with a replica here.", counts.here)
-  page.gauge("chronik_partitions_led", "Partitions that this node leads.", counts.led)
-  page.gauge("chronik_partitions_offline", "Partitions here that failed and take nothing.", counts.offline)
-  page.gauge("chronik_partitions_leaderless", "Partitions of the cluster without a leader, as known here.", leaderless)
-  page.gauge("chronik_partitions_under_min_isr", "Led here, and refusing acks=all.", counts.underMinIsr)
-  page.counter("chronik_out_bytes_total", "Records sent to consumers, in bytes.", measures.fetchedBytes)
+  page.gauge("chronik_partitions", "Partitions with a replica on this node.", counts.here)
+  page.gauge("chronik_partitions_led", "Partitions led by this node.", counts.led)
+  page.gauge("chronik_partitions_offline", "Partitions on this node that have failed and reject all requests.", counts.offline)
+  page.gauge("chronik_partitions_leaderless", "Partitions in the cluster without a leader, as seen by this node.", leaderless)
+  page.gauge("chronik_partitions_under_min_isr", "Partitions led by this node that reject acks=all because too few replicas are in sync.", counts.underMinIsr)
+  page.counter("chronik_out_bytes_total", "Bytes of records sent to consumers.", measures.fetchedBytes)
   page.histograms(
     "chronik_takeover_seconds",
-    "From being named a partition's leader until it serves; the count is that of leaderships.",
+    "Time from being elected leader of a partition until serving it. The count is the number of leaderships gained.",
     MICROS,
     [[{}, measures.takeovers]]
   )

@@ -1,5 +1,6 @@
 /**
- * The Produce requests whose records carry a sampled `traceparent`. A request is exported once into each trace that it carries.
+ * Finds the Produce requests whose records carry a sampled `traceparent`. A request is exported once for each trace
+ * that it carries.
  *
  * The search runs when a request completes, while its records are still in memory, and only if traces are exported.
  */
@@ -8,18 +9,18 @@ import type { Partition } from "../../replication/Partition.ts"
 import type { Partitions } from "../../replication/Partitions.ts"
 import { SEARCHED_BYTES_MAX, visitTraceparents } from "../traces/Traceparent.ts"
 
-/** Per export. */
+/** The maximum number of such requests per export. */
 export const CARRIED_MAX = 1_000
 
 export interface CarriedRequest {
   readonly recorded: Recorded
   readonly traceparent: string
-  /** Where the record with that header was written. */
+  /** The partition of the record with that header. */
   readonly partition: Partition
 }
 
 export interface Carried {
-  /** What was found since the last call. `overflowed`: there were more than `CARRIED_MAX`. */
+  /** Returns the requests found since the last call. `overflowed` is true if there were more than `CARRIED_MAX`. */
   readonly take: () => { readonly found: ReadonlyArray<CarriedRequest>; readonly overflowed: boolean }
   readonly stop: () => void
 }

@@ -1,6 +1,6 @@
 /**
- * Sends one signal to a collector, with the retries that OTLP/HTTP prescribes. Effect's exporter is not used: it retries every 5xx,
- * discards the response and drops data without saying how much.
+ * Sends one signal to a collector, with the retries that OTLP/HTTP prescribes. Effect's exporter is not used, because
+ * it retries every 5xx, discards the response, and drops data without reporting how much.
  *
  * @see https://opentelemetry.io/docs/specs/otlp/#otlphttp-response
  */
@@ -24,13 +24,13 @@ interface Failure {
 }
 
 export interface Collector {
-  /** Sends `count` items in one request. False: they were dropped, which has been logged. */
+  /** Sends `count` items in one request. Returns false if they were dropped, which is logged. */
   readonly send: (body: HttpBody.HttpBody, count: number) => Effect.Effect<boolean>
   /** Counts items that were dropped without a request. */
   readonly drop: (count: number) => void
 }
 
-/** Logs a warning, unless it has logged one in the last minute. */
+/** Returns a function that logs at most one warning per minute. */
 export const makeWarner = (): ((message: string) => Effect.Effect<void>) => {
   let nextMs = Number.NEGATIVE_INFINITY
   return Effect.fnUntraced(function* (message: string) {
@@ -41,14 +41,14 @@ export const makeWarner = (): ((message: string) => Effect.Effect<void>) => {
   })
 }
 
-/** `fetch failed` explains nothing; its innermost cause does. */
+/** Returns the innermost cause, because `fetch failed` alone explains nothing. */
 const rootOf = (error: unknown): unknown => {
   let root = error
   while (root instanceof Object && "cause" in root && root.cause !== undefined) root = root.cause
   return root
 }
 
-/** The status has decided already: a body that is missing or breaks off only has nothing to add. */
+/** Reads the response body. The status already decides the outcome, so a missing or incomplete body is not an error. */
 const bodyOf = (response: HttpClientResponse.HttpClientResponse): Effect.Effect<Uint8Array> => {
   let bytes = 0
   return response.stream.pipe(
@@ -69,12 +69,12 @@ const failureOf = ({ status, headers }: HttpClientResponse.HttpClientResponse, n
   return { ...failure, retryAfterMs: Math.min(delayMs, RETRY_AFTER_MS_MAX) }
 }
 
-/** `items` names what is sent, for the log. */
+/** Creates a collector client. `items` names the data in log messages. */
 export const makeCollector = Effect.fnUntraced(function* (target: OtlpTarget, items: "spans" | "data points") {
   const client = yield* HttpClient.HttpClient
   const warnOfRejection = makeWarner()
   const who = `The collector at ${target.url}`
-  /** Since the last successful request. */
+  /** The items dropped since the last successful request. */
   let dropped = 0
 
   const post = (body: HttpBody.HttpBody): Effect.Effect<Failure | undefined> =>
@@ -101,7 +101,7 @@ export const makeCollector = Effect.fnUntraced(function* (target: OtlpTarget, it
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       failure = yield* post(body)
       if (failure?.retryable !== true) break
-      // Also after the last attempt: Retry-After applies to the next export too.
+      // Sleep after the last attempt too: Retry-After also applies to the next export.
       yield* Effect.sleep(failure.retryAfterMs ?? BACKOFF_MS * 2 ** attempt)
     }
     if (failure === undefined) {

@@ -122,7 +122,7 @@ const layerSignal = <E, R>(
     ? Layer.empty
     : Layer.effectDiscard(
         supervise(
-          { name, part: "admin", restart: "always", waits: { time: "its next export" } },
+          { name, part: "admin", restart: "always", waits: { time: "the next export" } },
           Effect.scoped(run(target))
         )
       ).pipe(

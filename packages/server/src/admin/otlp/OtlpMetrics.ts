@@ -1,14 +1,20 @@
-/** The metrics of `/metrics` in the words of OpenTelemetry, under the same names: a dashboard works with either. */
+/**
+ * Converts the metrics of `/metrics` to OpenTelemetry's format. The names stay the same, so a dashboard works with
+ * either.
+ */
 import { type OtlpMetrics, OtlpResource } from "effect/observability"
 import type { Family, Sample } from "../../observe/MetricPage.ts"
 
 type ScopeMetrics = OtlpMetrics.MetricsData["resourceMetrics"][number]["scopeMetrics"][number]
 export type OtlpMetric = ScopeMetrics["metrics"][number]
 
-/** Sums since the start, not since the last time. */
+/** Cumulative temporality: sums since the start, not since the last export. */
 const CUMULATIVE = 2
 
-/** As UCUM has it; counts have none. Prometheus appends `_ratio` to the name of a gauge whose unit is "1". */
+/**
+ * Returns the UCUM unit. Counts have none, because Prometheus appends `_ratio` to the name of a gauge whose unit is
+ * "1".
+ */
 const unitOf = (name: string): string => {
   if (/_seconds(_total)?$/.test(name)) return "s"
   return /_bytes(_total)?$/.test(name) ? "By" : ""
@@ -21,7 +27,7 @@ interface Moments {
 
 const attributesOf = ({ labels }: Sample) => OtlpResource.entriesToAttributes(Object.entries(labels))
 
-/** Each bucket for itself, where Prometheus counts all below it, too. The last bound is none. */
+/** Converts cumulative Prometheus buckets to per-bucket counts. The last bucket has no bound. */
 const histogramPoint = (sample: Sample, moments: Moments) => {
   const buckets = sample.buckets ?? []
   return {

@@ -1,7 +1,7 @@
 /**
- * Traces in the words of OpenTelemetry: the request is a span of a server, its stages are spans in it.
+ * Converts traces to OpenTelemetry's format: the request is a server span, and its stages are child spans.
  *
- * A record that carried a sampled `traceparent` puts its request into the trace of its producer.
+ * If a record carries a sampled `traceparent`, its request joins the producer's trace.
  */
 import type { Trace, TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { OtlpResource, type OtlpTracer } from "effect/observability"
@@ -17,7 +17,7 @@ const SPAN_ID_BYTES = 8
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex")
 const spanId = (): string => hex(nonce().subarray(0, SPAN_ID_BYTES))
 
-/** Nanoseconds are beyond what a number holds, microseconds are not. */
+/** Formats a time as nanoseconds. A number can hold microseconds exactly, but not nanoseconds. */
 export const nanosOf = (atMs: number): string => `${Math.round(atMs * 1_000)}000`
 
 const attributesOf = (values: Readonly<Record<string, unknown>>) =>

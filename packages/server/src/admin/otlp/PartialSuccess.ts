@@ -63,7 +63,7 @@ function ofProtobuf(body: Uint8Array): Rejection {
   }
 }
 
-/** Undefined if the collector accepted everything without a remark. */
+/** Returns undefined if the collector accepted everything without a message. */
 export function rejectionOf(body: Uint8Array, contentType: string): Rejection | undefined {
   const { count, message } = contentType.includes("protobuf") ? ofProtobuf(body) : ofJson(body)
   return count > 0 || message !== "" ? { count, message: message.slice(0, MESSAGE_LENGTH_MAX) } : undefined

@@ -1,12 +1,12 @@
-/** A share of all requests, drawn by chance: unlike the slowest and the newest, they show how requests usually go. */
+/** A random sample of all requests. Unlike the slowest and the newest requests, it shows typical latency. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Recorded, Recorder } from "../../observe/Recorder.ts"
 
-/** Between two deliveries. */
+/** The maximum sample size per export. */
 const KEPT_MAX = 1_000
 
 export interface Sample {
-  /** Those since the last time. */
+  /** Returns the requests sampled since the last call. */
   readonly take: () => ReadonlyArray<Recorded>
   readonly stop: () => void
 }
@@ -16,7 +16,7 @@ export const sampleOf = (recorder: Pick<Recorder, "listen" | "last">, share: num
   let drawn = 0
   const stop = recorder.listen(() => {
     if (!random.chance(share)) return
-    // Of too many each has the same chance to stay, so that the first moments of a period do not stand for all of it.
+    // Reservoir sampling: each request has the same chance to stay, so the start of a period is not overrepresented.
     const place = drawn++ < KEPT_MAX ? kept.length : random.below(drawn)
     if (place < KEPT_MAX) kept[place] = recorder.last(1)[0]!
   })

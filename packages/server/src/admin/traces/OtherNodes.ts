@@ -1,7 +1,8 @@
 /**
- * Asks the other nodes for their part of a trace, over the peer port. No admin key is involved.
+ * Requests the other nodes' parts of a trace over the peer port. No admin key is involved.
  *
- * A node that is not connected, is slow, or runs a release without tunnels is left out: the trace is then shorter, not late.
+ * A node is skipped if it is disconnected, is slow, or runs a release without tunnels. The trace is then incomplete
+ * rather than late.
  */
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { Deferred, Effect, Option } from "effect"
@@ -9,7 +10,7 @@ import { PeerTunnels } from "../../peer/Peers.ts"
 import type { ReplicaPart } from "./TraceBuilder.ts"
 import type { TracesAsked, WritesAsked } from "./TraceHandlers.ts"
 
-/** The first request makes the other node load its handlers. */
+/** The timeout. It allows for the other node to load its handlers on the first request. */
 const PATIENCE_MS = 2_000
 
 export type TraceCall =
@@ -21,7 +22,7 @@ interface Responses {
   readonly ReplicaWrites: ReadonlyArray<Omit<ReplicaPart, "node"> | null>
 }
 
-/** Undefined: the node did not respond, for whatever reason. */
+/** Calls another node. Returns undefined if the node did not respond, for any reason. */
 export type AskNode = <Call extends TraceCall>(
   node: number,
   call: Call
@@ -41,7 +42,7 @@ export const makeAskNode: Effect.Effect<AskNode> = Effect.map(Effect.serviceOpti
   }, Effect.scoped)
   return (node, call) =>
     exchange(node, call).pipe(
-      // For `Traces` the other node asks its followers in turn, and may wait for one that is down.
+      // For `Traces`, the other node calls its own followers, and may wait for one that is down.
       Effect.timeout(call._tag === "Traces" ? 2 * PATIENCE_MS : PATIENCE_MS),
       Effect.catchCause((cause) =>
         Effect.as(Effect.logDebug(`Node ${node} did not send its part of a trace`, cause), undefined)

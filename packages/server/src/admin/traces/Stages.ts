@@ -1,4 +1,6 @@
-/** The stages of a request, as the flight recorder's row has them: one after the other, each with who was at work. */
+/**
+ * Derives the consecutive stages of a request from its flight recorder row, each with the component that did the work.
+ */
 import type { TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
@@ -10,10 +12,10 @@ import { At } from "../../observe/Rows.ts"
 export interface Stage {
   readonly name: string
   readonly by: string
-  /** What was done, without its subject: behind "… took 12 ms: ". */
+  /** A short label for the stage, such as "Waiting for fsync". */
   readonly text: string
   readonly untilMicros: number
-  /** Waited for because the client wants it. */
+  /** Whether the client asked for this wait. */
   readonly onPurpose?: boolean
 }
 
@@ -21,73 +23,76 @@ const produced = (row: Float64Array, partition: string, replicated: boolean): Re
   {
     name: "append",
     by: partition,
-    text: "Its records were checked, waited for the partition, and came into the log's memory.",
+    text: "Validation and append",
     untilMicros: row[At.first]!
   },
   {
     name: "write",
     by: "write-ahead log",
-    text: "They waited for the blocks before theirs, and were written.",
+    text: "WAL queue",
     untilMicros: row[At.second]!
   },
-  { name: "sync", by: "disk", text: "The disk made them durable.", untilMicros: row[At.third]! },
+  { name: "sync", by: "disk", text: "Waiting for fsync", untilMicros: row[At.third]! },
   replicated
     ? {
         name: "replicate",
         by: "replicas",
-        text: "They waited for enough replicas to have them.",
+        text: "Waiting for replicas",
         untilMicros: row[At.fourth]!
       }
-    : { name: "commit", by: "batch proposer", text: "They were committed.", untilMicros: row[At.fourth]! }
+    : { name: "commit", by: "batch proposer", text: "Commit", untilMicros: row[At.fourth]! }
 ]
 
 const fetched = (row: Float64Array, partition: string): ReadonlyArray<Stage> => [
-  { name: "look", by: partition, text: "The node looked for records.", untilMicros: row[At.first]! },
+  { name: "look", by: partition, text: "Record lookup", untilMicros: row[At.first]! },
   {
     name: "wait",
     by: partition,
-    text: "It waited for new records, as long as its client wants to.",
+    text: "Long poll for new records",
     untilMicros: row[At.second]!,
     onPurpose: true
   },
-  { name: "read", by: "log", text: "The records were read.", untilMicros: row[At.answered]! }
+  { name: "read", by: "log", text: "Log read", untilMicros: row[At.answered]! }
 ]
 
 const ASKED: Readonly<Record<number, Omit<Stage, "untilMicros">>> = {
   [AskedOf.metadata]: {
     name: "commit",
     by: "metadata log",
-    text: "The cluster's metadata log committed the change, and this node applied it."
+    text: "Metadata commit"
   },
   [AskedOf.coordinator]: {
     name: "coordinate",
     by: "group coordinator",
-    text: "The group's coordinator waited for the other members, or for its records to be committed."
+    text: "Waiting for group members or a coordinator write"
   }
 }
 
 const handled = (row: Float64Array): ReadonlyArray<Stage> => {
   const asked = ASKED[row[At.fourth]!]
   return [
-    { name: "begin", by: "connection", text: "It waited for its turn.", untilMicros: row[At.first]! },
+    { name: "begin", by: "connection", text: "Request queue", untilMicros: row[At.first]! },
     ...(asked === undefined
       ? []
       : [
-          { name: "decide", by: "handler", text: "The node looked at what was asked.", untilMicros: row[At.second]! },
+          { name: "decide", by: "handler", text: "Request handling", untilMicros: row[At.second]! },
           { ...asked, untilMicros: row[At.third]! }
         ])
   ]
 }
 
-/** What new partitions wait for between the apply and the answer. */
+/** Returns the stage in which new partitions start, between applying the metadata change and responding. */
 const started = (row: Float64Array): ReadonlyArray<Stage> => {
   const key = row[At.apiKey]!
   if ((key !== CreateTopicsApi.key && key !== CreatePartitionsApi.key) || row[At.third] === 0) return []
-  const text = "The leaders of the new partitions made their replicas and began to serve."
+  const text = "Partition startup"
   return [{ name: "start", by: "leaders", text, untilMicros: row[At.answered]! }]
 }
 
-/** With the client's own part at the end, where it had one. A stage that was not passed is left out. */
+/**
+ * Returns the stages of a request, ending with the wait for the client to read the response. Stages that did not occur
+ * produce no span.
+ */
 export const stagesOf = (
   row: Float64Array,
   partition: string,
@@ -104,12 +109,12 @@ export const stagesOf = (
   return [
     ...own,
     ...started(row),
-    { name: "answer", by: "handler", text: "The answer was made.", untilMicros: row[At.answered]! },
-    { name: "send", by: client, text: "The client did not take its answer.", untilMicros: row[At.sent]! }
+    { name: "answer", by: "handler", text: "Response encoding", untilMicros: row[At.answered]! },
+    { name: "send", by: client, text: "Waiting for the client to read the response", untilMicros: row[At.sent]! }
   ]
 }
 
-/** From one stage to the next; what took no time at all is no span. */
+/** Converts stages to consecutive spans. A stage that took no time gets no span. */
 export const stageSpans = (
   stages: ReadonlyArray<Stage>,
   receivedMicros: number,

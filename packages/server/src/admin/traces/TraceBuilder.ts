@@ -1,6 +1,6 @@
 /**
- * Makes a trace of a row of the flight recorder: its stages one after the other, what the other replicas did meanwhile, and what stood
- * still; and says in a sentence what took most of the time.
+ * Builds a trace from a flight recorder row: the request's stages, the concurrent work of the followers, any stalls,
+ * and a summary of what took the most time.
  */
 import type { Trace, TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -21,7 +21,7 @@ export interface TraceSources {
   readonly nowMs: () => number
 }
 
-/** What a follower tells of one write. */
+/** A follower's timing of one write. */
 export interface ReplicaPart {
   readonly node: number
   readonly writtenMs: number
@@ -30,9 +30,9 @@ export interface ReplicaPart {
 }
 
 const PAUSES: Readonly<Record<string, string>> = {
-  "event-loop": "The event loop stood still: something kept the processor, and nothing else ran.",
-  "garbage-collection": "Garbage was collected, and nothing else ran.",
-  disk: "The disk did not answer."
+  "event-loop": "Event loop stall",
+  "garbage-collection": "Garbage collection pause",
+  disk: "Disk stall"
 }
 
 const pauseSpan = (name: string, node: number, fromMs: number, toMs: number): TraceSpan => ({
@@ -48,7 +48,7 @@ const pauseSpan = (name: string, node: number, fromMs: number, toMs: number): Tr
 const unreadSpan = (node: number, fromMs: number): TraceSpan => ({
   name: "unread",
   by: "event loop",
-  text: "It may have waited so long to be read.",
+  text: "Socket queue (upper bound)",
   node,
   fromMs,
   toMs: 0,
@@ -58,8 +58,8 @@ const unreadSpan = (node: number, fromMs: number): TraceSpan => ({
 const msAfter = (row: Float64Array) => (micros: number) => (micros - row[At.received]!) / 1_000
 
 /**
- * The clocks of two nodes differ: what a follower did lies between the moment at which the leader had the records and the one at which it
- * heard of them, with half of the time that is left for the network on each side.
+ * Returns the followers' spans. Clocks differ between nodes, so a follower's work is centered between the leader's
+ * append and the follower's acknowledgment. The remaining time is split evenly between the two network hops.
  */
 const replicaSpans = ({ row, acknowledged }: Recorded, parts: ReadonlyArray<ReplicaPart>): ReadonlyArray<TraceSpan> => {
   const ms = msAfter(row)
@@ -78,8 +78,8 @@ const replicaSpans = ({ row, acknowledged }: Recorded, parts: ReadonlyArray<Repl
       kind: "replica"
     })
     return [
-      span("write", "write-ahead log", `Node ${node} had the records and wrote them.`, 0, writtenMs),
-      span("sync", "disk", `The disk of node ${node} made them durable.`, writtenMs, durableMs),
+      span("write", "write-ahead log", `WAL queue on node ${node}`, 0, writtenMs),
+      span("sync", "disk", `Waiting for fsync on node ${node}`, writtenMs, durableMs),
       ...pauses.map(({ name, fromMs, toMs }) => pauseSpan(name, node, cameMs + fromMs, cameMs + toMs))
     ]
   })
@@ -90,7 +90,7 @@ const replicaSpans = ({ row, acknowledged }: Recorded, parts: ReadonlyArray<Repl
       ({ node, atMicros }): TraceSpan => ({
         name: "replicate",
         by: "network and disk",
-        text: `Until node ${node} had acknowledged them.`,
+        text: `Waiting for acknowledgment from node ${node}`,
         node,
         fromMs: leftMs,
         toMs: ms(atMicros),
@@ -106,27 +106,30 @@ const overlap = (a: TraceSpan, b: TraceSpan): number =>
 const longest = (spans: ReadonlyArray<TraceSpan>): TraceSpan | undefined =>
   spans.reduce<TraceSpan | undefined>((a, b) => (a === undefined || lengthOf(b) > lengthOf(a) ? b : a), undefined)
 
-/** A pause explains a stage when it covers most of it. */
+/** A pause explains a stage if it covers more than this fraction of it. */
 const EXPLAINS = 0.5
 
-/** The longest stage; or what explains it: what stood still meanwhile, here or at the replica that was waited for. */
+/**
+ * Summarizes the longest stage, or the stall that explains it, on this node or on the follower that the request waited
+ * for.
+ */
 const causeOf = (spans: ReadonlyArray<TraceSpan>, node: number): string => {
   const stage = longest(spans.filter(({ kind, name }) => kind === "stage" && name !== "wait"))
-  if (stage === undefined) return "It took no time."
+  if (stage === undefined) return "No measurable latency"
   const explains = (whole: TraceSpan) => (span: TraceSpan) => overlap(span, whole) > EXPLAINS * lengthOf(whole)
   const here = spans.filter((span) => span.kind === "pause" && span.node === node)
-  // The disk is what the stage `sync` waits for anyway.
+  // Disk stalls are skipped, because the `sync` stage already means waiting for the disk.
   const pause = longest(here.filter(({ name }) => name !== "disk").filter(explains(stage)))
-  if (pause !== undefined) return sentence(pause, `on node ${node}, `)
+  if (pause !== undefined) return sentence(pause, ` on node ${node}`)
   if (stage.name !== "replicate") return sentence(stage, "")
   const replica = longest(spans.filter(({ kind }) => kind === "replica").filter(explains(stage)))
   if (replica === undefined) return sentence(stage, "")
   const there = spans.filter((span) => span.kind === "pause" && span.node === replica.node && span.name !== "disk")
   const stood = longest(there.filter(explains(replica)))
-  return stood === undefined ? sentence(replica, "") : sentence(stood, `on node ${replica.node}, `)
+  return stood === undefined ? sentence(replica, "") : sentence(stood, ` on node ${replica.node}`)
 }
 
-const sentence = (span: TraceSpan, where: string): string => `${where}${lengthOf(span).toFixed(1)} ms: ${span.text}`
+const sentence = (span: TraceSpan, where: string): string => `${span.text}${where}: ${lengthOf(span).toFixed(1)} ms`
 
 export const traceOf = (recorded: Recorded, parts: ReadonlyArray<ReplicaPart>, sources: TraceSources): Trace => {
   const { row, clientId } = recorded

@@ -1,4 +1,7 @@
-/** Traces: put together from the flight recorder's rows when somebody asks, with the part that other nodes had in them. */
+/**
+ * Admin handlers for traces. They build traces on demand from the flight recorder's rows, and add the spans of other
+ * nodes.
+ */
 import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { tookMs } from "@chronik-effect/core/admin/TraceTime.ts"
@@ -37,22 +40,22 @@ export interface WritesAsked {
   readonly writes: ReadonlyArray<{ readonly stream: number; readonly endOffset: number }>
 }
 
-/** Whatever its case. */
+/** Returns the key of an API name, ignoring case. */
 const keyOf = (api: string | undefined): Effect.Effect<number | undefined, InvalidInput> => {
   if (api === undefined) return Effect.succeed(undefined)
   const found = [...apis.values()].find(({ name }) => name.toLowerCase() === api.toLowerCase())
   if (found !== undefined) return Effect.succeed(found.key)
-  const message = `There is no API "${api}": it is one of Kafka's names, like Produce, Fetch or CreateTopics.`
+  const message = `Unknown API "${api}". Use one of Kafka's API names, such as Produce, Fetch or CreateTopics.`
   return Effect.fail(new InvalidInput({ message }))
 }
 
 const tookMicros = (row: Float64Array): number => {
-  // Fetch: what it waited for new records is what its client wants.
+  // The long poll of a Fetch does not count, because the client asked for it.
   const waited = row[At.apiKey] === 1 ? row[At.second]! - row[At.first]! : 0
   return Math.max(row[At.answered]!, row[At.sent]!) - row[At.received]! + row[At.stalled]! - waited
 }
 
-/** A request may have been kept twice: when it was answered, and when its client had the answer. */
+/** Removes duplicates. A request may be kept twice: when its response was ready, and when the client had read it. */
 const once = (all: ReadonlyArray<Recorded>): Array<Recorded> => {
   const last = new Map<number, Recorded>()
   for (const one of all) {
@@ -62,7 +65,10 @@ const once = (all: ReadonlyArray<Recorded>): Array<Recorded> => {
   return [...last.values()]
 }
 
-/** Of those that are still in the ring. In a minute with many slow ones they may not be among the few that are kept of it. */
+/**
+ * Returns the slowest requests that are still in the ring. In a minute with many slow requests, they may not be among
+ * the few that are kept.
+ */
 const slowestInRing = (recorder: Recorder, isWanted: (row: Float64Array) => boolean): ReadonlyArray<Recorded> => {
   const micros: Array<number> = []
   const measure = (row: Float64Array) => {
@@ -89,7 +95,7 @@ const rowsOf = (
     : once([...slowestInRing(recorder, isWanted), ...kept]).sort((a, b) => tookMicros(b.row) - tookMicros(a.row))
 }
 
-/** Each node once, for all of its writes. */
+/** Fetches the followers' parts of these rows, with one request per node. */
 const partsOf = (
   rows: ReadonlyArray<Recorded>,
   sources: Sources
@@ -119,7 +125,7 @@ const partsOf = (
     return parts
   })
 
-/** As many as there were rows. */
+/** Casts to a non-empty array: there is one trace per row. */
 const asMany = (traces: ReadonlyArray<Trace>) => traces as readonly [Trace, ...Array<Trace>]
 
 interface Sources extends TraceSources {
@@ -141,7 +147,10 @@ const replicaWrite = (recorder: Recorder, pauses: Pauses, stream: number, endOff
   }
 }
 
-/** An address may lead back to this node: then it is not who was asked. */
+/**
+ * Fetches the traces of the other nodes. An address may lead back to this node, so traces from any other than the
+ * intended node are dropped.
+ */
 const ofOthers = ({ ask, others }: Sources, asked: TracesAsked): Effect.Effect<ReadonlyArray<Trace>> =>
   Effect.map(
     Effect.forEach(
@@ -178,7 +187,7 @@ const makeSources = Effect.gen(function* () {
   return sources
 })
 
-/** Makes traces of rows, with the part that other nodes had in them. */
+/** Builds traces from rows, including the spans of other nodes. */
 export const traceMaker = Effect.gen(function* () {
   const sources = yield* makeSources
   const tracesOf = (rows: ReadonlyArray<Recorded>): Effect.Effect<ReadonlyArray<Trace>> =>

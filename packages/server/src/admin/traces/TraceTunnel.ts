@@ -1,5 +1,6 @@
 /**
- * The called end of `OtherNodes`: one JSON request and one JSON response on a tunnel. The handlers are loaded with the first request.
+ * The server side of `OtherNodes`: one JSON request and one JSON response per tunnel. The handlers are loaded on the
+ * first request.
  */
 import { Effect } from "effect"
 import type { ClientSocket, ClientSocketHandlers } from "../../io/NetClient.ts"

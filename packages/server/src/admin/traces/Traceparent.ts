@@ -1,6 +1,6 @@
 /**
- * The `traceparent` headers that a producer's tracing put into its records. They are read back from the log, so they cost nothing
- * until a trace is requested.
+ * Finds the `traceparent` headers that a producer's tracing added to its records. They are read back from the log, so
+ * they cost nothing until a trace is requested.
  *
  * @see https://www.w3.org/TR/trace-context/#traceparent-header
  */
@@ -8,9 +8,9 @@ import { openRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "../../io/Compression.ts"
 import type { Partition } from "../../replication/Partition.ts"
 
-/** The record bytes, after decompression, that are searched for one request. */
+/** The maximum number of record bytes, after decompression, that are searched per request. */
 export const SEARCHED_BYTES_MAX = 1024 * 1024
-/** Later versions may append fields; this bounds what is kept of them. */
+/** The maximum header size. Later versions of the format may append fields. */
 const HEADER_BYTES_MAX = 256
 const W3C = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-[\x21-\x7e]*)?$/
 const ZEROES = /^0+$/
@@ -18,11 +18,11 @@ const ZEROES = /^0+$/
 export interface TraceContext {
   readonly traceId: string
   readonly parentSpanId: string
-  /** False: the producer does not export this trace. */
+  /** Whether the producer exports this trace. */
   readonly sampled: boolean
 }
 
-/** Undefined if the header is invalid. */
+/** Returns undefined if the header is invalid. */
 export function parseTraceparent(text: string): TraceContext | undefined {
   const [, version, traceId, parentSpanId, flags, more] = W3C.exec(text) ?? []
   if (traceId === undefined || parentSpanId === undefined || flags === undefined) return undefined
@@ -62,7 +62,7 @@ export function visitTraceparents(
 
 const isTraceparent = ({ key }: { readonly key: string }): boolean => key === "traceparent"
 
-/** The first valid header in the batch that ends at `endOffset`, or null. */
+/** Returns the first valid header in the batch that ends at `endOffset`, or null. */
 export function traceparentOf(partition: Partition, endOffset: number): string | null {
   let first: string | null = null
   visitTraceparents(partition, endOffset - 1, { bytes: SEARCHED_BYTES_MAX }, (text) => {
