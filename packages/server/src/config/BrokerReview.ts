@@ -1,4 +1,4 @@
-/** A node's broker configs and listeners, checked together. The command line and the library both go through here. */
+/** Validates a node's broker configs and listeners together. Both the command line and the library use it. */
 import { resolvePlaceholders, type Surroundings } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { type Review, reviewSettings } from "@chronik-effect/core/config/SettingReview.ts"
 import * as Result from "effect/Result"

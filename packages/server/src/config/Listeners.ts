@@ -1,27 +1,28 @@
 /**
- * Where a node listens for Kafka clients: one address, or several by name, each with a protocol of its own and an address that its
- * clients are told.
+ * A node's listeners for Kafka clients: a single address, or several named listeners, each with its own protocol and
+ * advertised address.
  *
- * They are given as settings of ours (`host`, `kafkaPort`, `advertised`, or `listeners` as data), or by Kafka's keys: `listeners`,
- * `advertised.listeners`, `listener.security.protocol.map`. A listener of Kafka's controllers has no meaning here and is left out.
+ * They come from chronik-effect's settings (`host`, `kafkaPort` and `advertised`, or `listeners` as data), or from
+ * Kafka's configs `listeners`, `advertised.listeners` and `listener.security.protocol.map`. Controller listeners do not
+ * serve clients and are omitted.
  */
 import * as Result from "effect/Result"
 
 export const SECURITY_PROTOCOLS = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] as const
 export type SecurityProtocol = (typeof SECURITY_PROTOCOLS)[number]
 
-/** Where clients are told to connect. Without a port it is the port that the listener got. */
+/** The address that is advertised to clients. The default port is the one that the listener has bound. */
 export interface Advertised {
   readonly host: string
   readonly port?: number | undefined
 }
 
 export interface ListenerSetting {
-  /** As clients' answers, configs and rules name it: upper case. */
+  /** The name in upper case, as it appears in responses, configs and rules. */
   readonly name: string
-  /** An IP literal or a name; `0.0.0.0` is every interface. */
+  /** An IP address or a host name. `0.0.0.0` means all interfaces. */
   readonly host: string
-  /** 0 = any free port. */
+  /** 0 picks a free port. */
   readonly port: number
   readonly protocol: SecurityProtocol
   readonly advertised?: Advertised | undefined
@@ -33,17 +34,20 @@ export const usesSasl = (protocol: SecurityProtocol): boolean =>
 
 const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
 
-/** Whether others than this machine reach it, and none of them has to say who he is. `clientCertificates`: `ssl.client.auth`. */
+/**
+ * Returns whether other hosts can connect without authenticating. `clientCertificates` is the value of
+ * `ssl.client.auth`.
+ */
 export const isOpen = (
   { host, protocol }: Pick<ListenerSetting, "host"> & { readonly protocol: string },
   clientCertificates: string
 ): boolean =>
   !LOOPBACK.test(host) && (protocol === "PLAINTEXT" || (protocol === "SSL" && clientCertificates !== "required"))
 
-/** The one listener of a node that was told of no others. */
+/** The name of the listener of a node that has no listeners configured. */
 export const DEFAULT_LISTENER = "PLAINTEXT"
 
-/** Under these names nodes publish ports that are not for clients. */
+/** Reserved names, under which nodes publish ports that are not for clients. */
 const TAKEN_NAMES: ReadonlySet<string> = new Set(["ADMIN", "PEER"])
 
 export const isSecurityProtocol = (text: string): text is SecurityProtocol =>
@@ -56,7 +60,7 @@ interface Given {
   readonly listeners?: ReadonlyArray<ListenerSetting> | undefined
 }
 
-/** All listeners of a node, or what is wrong with them: a sentence. */
+/** Returns all listeners of a node, or an error message. */
 export const listenersOf = (
   given: Given,
   broker: ReadonlyMap<string, string>
@@ -84,7 +88,7 @@ export const protocolMap = (broker: ReadonlyMap<string, string>): ReadonlyMap<st
   return protocols
 }
 
-/** A listener that is not given by `listeners` must have at least the protection that the protocol map names. */
+/** Checks that a listener not defined by `listeners` has at least the protection that the protocol map specifies. */
 const checkProtocols = (
   listeners: ReadonlyArray<ListenerSetting>,
   protocols: ReadonlyMap<string, string>
@@ -105,7 +109,7 @@ interface Entry {
   readonly port: number
 }
 
-/** `NAME://host:port`, several with commas. */
+/** Parses a comma-separated list of `NAME://host:port`. */
 const entriesOf = (key: string, text: string): Result.Result<ReadonlyArray<Entry>, string> => {
   const entries: Array<Entry> = []
   for (const part of text.split(",")) {
@@ -113,7 +117,7 @@ const entriesOf = (key: string, text: string): Result.Result<ReadonlyArray<Entry
     const port = Number(match?.[4])
     if (match === null || port > 65_535) {
       return Result.fail(
-        `"${part.trim()}" in ${key} is no listener: write NAME://host:port, as in PLAINTEXT://0.0.0.0:9092.`
+        `"${part.trim()}" in ${key} is not a valid listener. Use NAME://host:port, as in PLAINTEXT://0.0.0.0:9092.`
       )
     }
     entries.push({ name: match[1]!.toUpperCase(), host: match[2] ?? match[3] ?? "", port })
@@ -138,11 +142,11 @@ const keyedListeners = (
       if (!isSecurityProtocol(protocol)) {
         return Result.fail(
           protocols.has(name)
-            ? `listener.security.protocol.map gives ${name} the protocol ${protocol}, but it is one of ${SECURITY_PROTOCOLS.join(", ")}.`
+            ? `The protocol of ${name} in listener.security.protocol.map must be one of ` + `${SECURITY_PROTOCOLS.join(", ")}, but is ${protocol}.`
             : `The listener ${name} has no protocol: add ${name}:PLAINTEXT (or SSL, SASL_PLAINTEXT, SASL_SSL) to listener.security.protocol.map.`
         )
       }
-      // Kafka's empty host is every interface.
+      // As in Kafka, an empty host means all interfaces.
       listeners.push({ name, host: host === "" ? "0.0.0.0" : host, port, protocol })
     }
     return Result.succeed(listeners)
@@ -159,7 +163,7 @@ const withAdvertised = (
     const stranger = entries.find(({ name }) => !controllers.has(name) && !listeners.some((one) => one.name === name))
     if (stranger !== undefined) {
       return Result.fail(
-        `advertised.listeners names ${stranger.name}, and no listener is called so: this node has ${listeners.map(({ name }) => name).join(", ")}.`
+        `advertised.listeners contains ${stranger.name}, but there is no such listener. This node's listeners ` + `are ${listeners.map(({ name }) => name).join(", ")}.`
       )
     }
     return Result.succeed(
@@ -173,16 +177,16 @@ const withAdvertised = (
 
 const checked = (listeners: ReadonlyArray<ListenerSetting>): Result.Result<ReadonlyArray<ListenerSetting>, string> => {
   if (listeners.length === 0)
-    return Result.fail("There is no listener for clients: give one, as in PLAINTEXT://0.0.0.0:9092.")
+    return Result.fail("There is no listener for clients. Add one, such as PLAINTEXT://0.0.0.0:9092.")
   for (const [i, { name, host, port }] of listeners.entries()) {
     if (TAKEN_NAMES.has(name))
-      return Result.fail(`A listener cannot be called ${name}: the node uses that name itself.`)
+      return Result.fail(`The listener name ${name} is reserved. Choose another name.`)
     const others = listeners.slice(0, i)
     if (others.some((other) => other.name === name)) {
-      return Result.fail(`Two listeners are called ${name}: give each a name of its own.`)
+      return Result.fail(`Two listeners are named ${name}. Give each a unique name.`)
     }
     if (port !== 0 && others.some((other) => other.port === port && other.host === host)) {
-      return Result.fail(`Two listeners have the address ${host}:${port}: give each a port of its own.`)
+      return Result.fail(`Two listeners have the address ${host}:${port}. Give each its own port.`)
     }
   }
   return Result.succeed(listeners)

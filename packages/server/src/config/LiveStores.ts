@@ -1,13 +1,14 @@
 /**
- * The key stores and trust stores that were set at run time (`listener.name.X.ssl.keystore.location` by AlterConfigs).
+ * The key stores and trust stores that were set at run time (`listener.name.X.ssl.keystore.location` through
+ * AlterConfigs).
  *
- * Ports are bound before the metadata log is open, so they cannot read it. They read this object, and `metadata/StoreChanges.ts`
- * keeps it up to date.
+ * Ports are bound before the metadata log is open, so they cannot read the log. They read this object instead, and
+ * `metadata/StoreChanges.ts` keeps it up to date.
  */
 export type StoreValues = ReadonlyMap<string, string>
 
 export class LiveStores {
   values: StoreValues = new Map()
-  /** One per port with TLS. Each says why its port could not use these values. */
+  /** One check per TLS port. Each returns the reason why its port could not use these values, if any. */
   readonly checks = new Set<(values: StoreValues) => string | undefined>()
 }

@@ -1,8 +1,9 @@
 /**
- * The level of this node's log, which an operator may change while it runs (resource type 8 of the config APIs).
+ * The node's log level, which an operator can change at run time (resource type 8 of the config APIs).
  *
- * There is one logger, `root`. A change is this node's alone and is forgotten at its end, as in Kafka. Levels go by Kafka's
- * names: TRACE, DEBUG, INFO, WARN, ERROR, FATAL; OFF is shown where the node was started without a log, and cannot be set.
+ * There is one logger, `root`. As in Kafka, a change applies only to this node and is lost when the node stops. Levels
+ * have Kafka's names: TRACE, DEBUG, INFO, WARN, ERROR and FATAL. OFF is reported if the node was started without
+ * logging, but cannot be set.
  */
 import * as Context from "effect/Context"
 import * as EffectLogLevel from "effect/LogLevel"
@@ -33,11 +34,11 @@ const EFFECT: Readonly<Record<LogLevel, EffectLogLevel.LogLevel>> = {
 export class LogLevels extends Context.Service<
   LogLevels,
   {
-    /** The level in force under Kafka's name. */
+    /** Returns Kafka's name for the effective level. */
     readonly name: () => string
-    /** Whether a line of this level is written. */
+    /** Returns whether a line of this level is written. */
     readonly writes: (level: EffectLogLevel.LogLevel) => boolean
-    /** Sets the level under Kafka's name; false where there is none of that name. */
+    /** Sets the level by Kafka's name. Returns false if the name is unknown. */
     readonly set: (name: string) => boolean
   }
 >()("chronik/LogLevels") {}

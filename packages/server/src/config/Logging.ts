@@ -1,7 +1,7 @@
 /**
- * How a node's log looks and how much of it there is. Log lines go to stderr: stdout belongs to what a command was asked for.
+ * The format and level of a node's log. Log lines go to stderr, because stdout is reserved for a command's output.
  *
- * The level may change while the node runs, so it is asked for each line (`LogLevels`) and not fixed in Effect's reference.
+ * The level can change at run time, so each line checks `LogLevels` instead of Effect's fixed minimum level.
  */
 import * as Layer from "effect/Layer"
 import * as Logger from "effect/Logger"

@@ -1,10 +1,10 @@
 /**
- * What one node is told at its start: where it listens, where its data lies, what an acknowledgement means, and the static
- * broker configs of Kafka. Everything has a default, so that `NodeConfig.layer()` is a whole node.
+ * The startup configuration of a node: its addresses, data directory, durability mode and static Kafka broker configs.
+ * Everything has a default, so `NodeConfig.layer()` configures a complete node.
  *
- * The values are final: reading flags, environment and files, and their precedence, is the command line's work; the
- * definitions and validation of Kafka's dotted names are `core/config`. What an operator changes at run time
- * (IncrementalAlterConfigs) lives in the metadata log, never here.
+ * The values are final. The command line reads flags, environment variables and files, and applies their precedence.
+ * `core/config` defines and validates Kafka's broker configs. Run-time changes (IncrementalAlterConfigs) are stored in
+ * the metadata log, never here.
  */
 import type { DevAction, DevState } from "@chronik-effect/core/admin/DevRpcs.ts"
 import { type BrokerConfig, makeBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
@@ -31,44 +31,47 @@ export {
 } from "./NodeDefaults.ts"
 
 /**
- * `durable`: an acknowledgement follows the fsync. `ephemeral`: memory only, nothing is written. `unsafe-no-fsync`: written
- * to files, never synced: a power cut loses what was acknowledged.
+ * The meaning of an acknowledgment.
+ *
+ * - `durable`: the write has been fsynced.
+ * - `ephemeral`: the write is in memory only.
+ * - `unsafe-no-fsync`: the write is in a file that is never synced, so a power loss loses acknowledged writes.
  */
 export type Durability = "durable" | "ephemeral" | "unsafe-no-fsync"
 
-/** Where a node of the cluster listens for its peers. */
+/** The peer address of a node in the cluster. */
 export interface PeerSetting {
   readonly node: number
   readonly host: string
   readonly port: number
 }
 
-/** Where operators look in. */
+/** The settings of the admin port. */
 export interface AdminSetting {
   readonly host: string
-  /** 0 = any free port. */
+  /** 0 picks a free port. */
   readonly port: number
-  /** False: where the port is taken, any free one does as well. */
+  /** Whether this exact port is required. If not, the node falls back to a free port when the port is in use. */
   readonly exactly: boolean
-  /** What has to be shown. Needed beyond the loopback interface. */
+  /** The admin key that requests must present. Required unless the port listens on loopback. */
   readonly key?: Uint8Array | undefined
-  /** Instead of `key`, on loopback. */
+  /** Generated keys, used on loopback instead of `key`. */
   readonly generated?: GeneratedKeys | undefined
 }
 
-/** Admin keys that `serve` makes, and publishes at the moments that the node tells it. */
+/** Admin keys that `serve` generates. It publishes them when the node calls these hooks. */
 export interface GeneratedKeys {
   readonly accepted: ReadonlyArray<Uint8Array>
-  /** The response to a client's challenge in these request headers, if there is one. */
+  /** Returns the proof for the client's challenge, if the request headers contain one. */
   readonly prove: (headers: Readonly<Record<string, unknown>>) => string | undefined
   readonly onBound: (address: string, port: number) => void
-  /** The data directory is formatted and locked, and the node is about to report that it is ready. */
+  /** Called when the data directory is formatted and locked, and the node is about to report that it is ready. */
   readonly onServing: () => void
 }
 
-/** What a node of `cluster dev` asks of the process that runs them all. */
+/** The interface from a `cluster dev` node to the parent process that runs all nodes. */
 export interface DevCluster {
-  /** This node is taken off the network between the nodes. */
+  /** Returns whether this node is partitioned from its peers. */
   readonly isCut: () => boolean
   readonly nodes: () => Promise<ReadonlyArray<{ readonly node: number; readonly state: DevState }>>
   readonly carry: (order: { readonly node: number; readonly action: DevAction }) => Promise<{
@@ -77,61 +80,67 @@ export interface DevCluster {
   }>
 }
 
-/** What a node has been told, whoever told it. */
+/** A node's settings, from whichever source. */
 interface NodeSettings {
   readonly nodeId: number
-  /** The only cluster that this node forms or joins. Absent: a new cluster generates its id. */
+  /** The only cluster that this node may bootstrap or join. By default, a new cluster generates its id. */
   readonly clusterId?: string | undefined
   /** Ignored when `durability` is `ephemeral`. */
   readonly dataDir: string
-  /** The address to bind: an IP literal or a name. */
+  /** The address to bind: an IP address or a host name. */
   readonly host: string
-  /** 0 = any free port. */
+  /** 0 picks a free port. */
   readonly kafkaPort: number
-  /** Absent: derived from `host` and the bound port. Metadata never names a broker without an address. */
+  /** Default: derived from `host` and the bound port, so that Metadata always has an address for the broker. */
   readonly advertised?: Advertised | undefined
-  /** Several listeners, or one with a protocol of its own; instead of `kafkaPort` and `advertised`. */
+  /** Several listeners, or one with its own protocol. Replaces `kafkaPort` and `advertised`. */
   readonly listeners?: ReadonlyArray<ListenerSetting> | undefined
-  /** The file of the key that belongs to `ssl.keystore.location`; absent: it is in that file, too. */
+  /** The private key file for `ssl.keystore.location`. By default, the key is read from that same file. */
   readonly tlsKeyFile?: string | undefined
   /**
-   * The nodes that begin the cluster, this one among them; the same on each. Absent: a node on its own.
+   * The initial nodes of the cluster, including this one. The list must be the same on every node. Undefined for a
+   * standalone node.
    */
   readonly peers?: ReadonlyArray<PeerSetting> | undefined
-  /** Where it listens for them; absent: at the port that `peers` gives this node. */
+  /** The port to listen on for peers. Default: this node's port in `peers`. */
   readonly peerPort?: number | undefined
-  /** The address that the peer port binds; absent: `host`. */
+  /** The address that the peer port binds. Default: `host`. */
   readonly peerHost?: string | undefined
-  /** What the nodes prove to each other. Optional only on loopback, without logins and without an authorizer. */
+  /**
+   * The shared secret with which nodes authenticate each other. Optional only on loopback, without SASL and without an
+   * authorizer.
+   */
   readonly clusterSecret?: Uint8Array | undefined
-  /** Also accepted while the cluster changes its secret, one node at a time. `none`: the cluster had no secret. */
+  /**
+   * A secret that is also accepted during a rolling change of the secret. `none` means that the cluster had no secret.
+   */
   readonly previousClusterSecret?: Uint8Array | "none" | undefined
-  /** The Kafka settings of this node declare a controller listener that asks for no password. */
+  /** Whether this node's Kafka settings declare a controller listener that requires no password. */
   readonly peersWithoutSecret?: boolean | undefined
-  /** Absent: nowhere, but for `serve`, which has a default. */
+  /** The admin port. Undefined means none, but `serve` supplies a default. */
   readonly admin?: AdminSetting | "off" | undefined
-  /** Only in a cluster that is there to be tried out and broken. */
+  /** Set only in `cluster dev`, which supports fault injection. */
   readonly dev?: DevCluster | undefined
-  /** Where metrics and traces are exported; absent: nowhere. */
+  /** The destination of metrics and traces. Undefined disables the export. */
   readonly otlp?: OtlpSettings | undefined
-  /** `--otlp-url` as it is shown, without credentials. The node goes by `otlp`. */
+  /** `--otlp-url` for display, without credentials. The exporter uses `otlp`. */
   readonly otlpUrl?: string | undefined
-  /** The share of all requests that it gets as traces, from 0 (absent) to 1. */
+  /** The fraction of all requests that is exported as traces, from 0 (the default) to 1. */
   readonly otlpSample?: number | undefined
   readonly durability: Durability
   readonly logFormat: LogFormat
   readonly logLevel: LogLevel
 }
 
-/** The values a node is started with, as plain data. */
+/** The values that a node is started with, as plain data. */
 export interface NodeConfigValues extends NodeSettings {
-  /** The same as `num.partitions` in `broker`, which wins where both are given. */
+  /** The same as `num.partitions` in `broker`, which takes precedence if both are set. */
   readonly defaultPartitions?: number | undefined
-  /** Static broker configs by Kafka's dotted name (`log.retention.ms`); only what differs from the default. */
+  /** The static broker configs that differ from the defaults, by Kafka's name (`log.retention.ms`). */
   readonly broker: ReadonlyMap<string, string>
 }
 
-/** A static broker config that is unknown or out of bounds; `problems` are sentences. */
+/** Static broker configs are unknown or invalid. `problems` has one message for each. */
 export class InvalidNodeConfig extends Data.TaggedError("InvalidNodeConfig")<{
   readonly problems: ReadonlyArray<string>
 }> {
@@ -140,13 +149,13 @@ export class InvalidNodeConfig extends Data.TaggedError("InvalidNodeConfig")<{
   }
 }
 
-/** The service's shape: the values checked, the broker configs with their types and defaults. */
+/** The validated settings, with typed broker configs and their defaults. */
 export interface NodeConfigShape extends NodeSettings {
-  /** All of them, whoever gave them; the first is the one that is meant where one is. */
+  /** All listeners, from whichever source. The first one is the default listener. */
   readonly listeners: ReadonlyArray<ListenerSetting>
-  /** Partitions of a topic that is created without a count. */
+  /** The default number of partitions for a new topic. */
   readonly defaultPartitions: number
-  /** Static values only: what is changed while running is laid over it by whoever follows the metadata. */
+  /** Static values only. Components that follow the metadata apply the run-time changes on top. */
   readonly broker: BrokerConfig
   readonly liveStores: LiveStores
 }
@@ -182,15 +191,15 @@ export class NodeConfig extends Context.Service<NodeConfig, NodeConfigShape>()("
     Layer.effect(NodeConfig, Effect.fromResult(makeNodeConfig(values)))
 }
 
-/** An advertised host that no other machine can connect to, though the listener accepts from everywhere. */
+/** Hosts that bind all interfaces. Other hosts cannot connect to them if they are advertised. */
 const WILDCARDS: ReadonlySet<string> = new Set(["0.0.0.0", "::", "[::]", "*", ""])
 
-/** True when the listener takes connections on every interface, so that its bind address cannot be advertised. */
+/** Returns whether the host binds all interfaces, in which case it cannot be advertised. */
 export const bindsEverywhere = (host: string): boolean => WILDCARDS.has(host)
 
 /**
- * The address that Metadata names for this node. `routable` is an address of this machine that others reach (the caller
- * asks the operating system); it is used only when the listener binds every interface.
+ * Returns the address that Metadata advertises for this node. `routable` is an address of this host that other hosts
+ * can reach, which the caller gets from the operating system. It is used only if the listener binds all interfaces.
  */
 export const advertisedAddress = (
   values: Pick<NodeSettings, "host" | "advertised">,

@@ -1,6 +1,6 @@
 /**
- * What a node is told when nobody says otherwise. Apart from `NodeConfig`, so that a command line that starts no node loads none of its
- * floors.
+ * The default settings of a node. They are separate from `NodeConfig`, so that a command that starts no node loads none
+ * of the node's layers.
  */
 import type { AdminSetting, NodeConfigValues } from "./NodeConfig.ts"
 
@@ -10,7 +10,7 @@ export type LogFormat = (typeof LOG_FORMATS)[number]
 export const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "fatal", "none"] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
 
-/** Of `serve`, unless it is told otherwise. */
+/** The default admin port of `serve`. */
 export const DEFAULT_ADMIN: AdminSetting = { host: "127.0.0.1", port: 9094, exactly: false }
 
 export const defaultNodeConfig: NodeConfigValues = {

@@ -2,20 +2,20 @@
 
 /** The destination of one signal. */
 export interface OtlpTarget {
-  /** Complete with its path, and without credentials: it appears in the log. */
+  /** The full URL, including the path. It has no credentials, because it appears in the log. */
   readonly url: string
   /** May hold credentials. Never logged or printed. */
   readonly headers: Readonly<Record<string, string>>
   readonly protocol: "http/json" | "http/protobuf"
   readonly gzip: boolean
-  /** Of one HTTP request. */
+  /** The timeout of one HTTP request. */
   readonly timeoutMs: number
   /** The pause between two exports. */
   readonly periodMs: number
 }
 
 export interface OtlpSettings {
-  /** Absent: this signal is not exported. */
+  /** Undefined if this signal is not exported. */
   readonly traces?: OtlpTarget | undefined
   readonly metrics?: OtlpTarget | undefined
   /** Resource attributes. They override the node's own, such as `service.name`. */

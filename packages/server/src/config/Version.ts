@@ -1,4 +1,4 @@
-/** Of this release, as users see it. */
+/** The version of this release. */
 import manifest from "../../../../package.json" with { type: "json" }
 
 export const VERSION: string = manifest.version

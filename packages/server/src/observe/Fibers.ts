@@ -1,12 +1,14 @@
 /**
- * The long-lived fibers of a node as they are now: who runs, who waits for what and since when, who died and of what.
+ * A registry of the node's long-lived fibers: which are running, what the others are waiting for and since when, and
+ * why any failed.
  *
- * `actor/Supervisor` enters each fiber that it starts. An entry is the fiber's own Effect supervisor, so that the runtime itself
- * tells it when the fiber blocks, and on what: two stores and one look at the clock, once a mailbox is empty. Names, depths and
- * sentences are made when somebody looks.
+ * `actor/Supervisor` registers each fiber that it starts. An entry is the fiber's Effect supervisor, so the runtime
+ * itself reports when the fiber blocks and on what. That costs two stores and one clock read each time a mailbox runs
+ * empty. Names, depths and descriptions are computed on demand.
  *
- * **Bounds** one entry a live fiber. Of those that were given up the newest `GIVEN_UP_MAX` are kept, so that a partition that is
- * offline can still say why. A look returns as many as it is asked for, the most telling first, and the number of the others.
+ * **Bounds** One entry per live fiber. The newest `GIVEN_UP_MAX` permanently failed fibers are also kept, so that the
+ * cause of an offline partition stays visible. A listing returns at most the requested number of fibers, most urgent
+ * first, and counts the rest.
  */
 import { Cause, Context, Deferred, Fiber, Latch, Queue, Semaphore, type Supervisor } from "effect"
 import { monotonicMicros } from "../io/Turn.ts"
@@ -14,38 +16,38 @@ import { monotonicMicros } from "../io/Turn.ts"
 const GIVEN_UP_MAX = 100
 const CAUSE_CHARACTERS_MAX = 2_000
 
-/** What a fiber can wait on, as far as the runtime tells. `time`: a timer, the disk, or whatever else calls back. */
+/** What a fiber can wait on, as reported by the runtime. `time` covers timers, the disk and any other callback. */
 export type WaitKind = "queue" | "deferred" | "latch" | "semaphore" | "fibers" | "time"
 
-/** In words, for the waits that a fiber has: `{ queue: "appends", deferred: "room in the log" }`. */
+/** Descriptions of a fiber's waits, such as `{ queue: "appends", deferred: "space in the log" }`. */
 export type WaitWords = Partial<Record<WaitKind, string>>
 
 const WORDS: Record<WaitKind, string> = {
   queue: "messages",
   deferred: "an event",
   latch: "a signal",
-  semaphore: "its turn",
-  fibers: "its own steps",
-  time: "a timer or the system"
+  semaphore: "a permit",
+  fibers: "its child fibers",
+  time: "a timer or I/O"
 }
 
 export interface FiberOptions {
   readonly name: string
-  /** The part of the node that it belongs to; without one, that of the fiber that started it. */
+  /** The component of the node that the fiber belongs to. Default: the component of its parent. */
   readonly part?: string | undefined
   readonly waits?: WaitWords | undefined
-  /** Messages that wait for it. */
+  /** Returns the number of messages in the fiber's mailbox. */
   readonly mailbox?: (() => number) | undefined
 }
 
 export type FiberStatus = "running" | "waiting" | "restarting" | "given up"
 
-/** One fiber, as plain data. Times are how long ago, in milliseconds. */
+/** One fiber, as plain data. Times are ages in milliseconds. */
 export interface FiberView {
   readonly id: number
   readonly name: string
   readonly part: string
-  /** The fiber that started it, if that is a long-lived one, too. */
+  /** The fiber that started this one, if that fiber is also long-lived. */
   readonly parent: string | null
   readonly status: FiberStatus
   readonly waitsFor: string | null
@@ -55,7 +57,7 @@ export interface FiberView {
   readonly lastFailure: { readonly cause: string; readonly agoMs: number } | null
 }
 
-/** A part of the node with the sums of its fibers, whether they are shown or not. */
+/** A component of the node, with totals across all of its fibers, whether they are listed or not. */
 export interface PartView {
   readonly part: string
   readonly fibers: number
@@ -66,7 +68,7 @@ export interface PartView {
 export interface FibersView {
   readonly parts: ReadonlyArray<PartView>
   readonly fibers: ReadonlyArray<FiberView>
-  /** Fibers that match and are not in `fibers`. */
+  /** The number of matching fibers that are not in `fibers`. */
   readonly leftOut: number
 }
 
@@ -98,7 +100,7 @@ export class FiberEntry implements Supervisor.Supervisor {
     this.parent = parent?.options.name ?? null
   }
 
-  /** The first fiber is the entry's own; those that it starts in passing report here, too, and are not looked at. */
+  /** The first fiber is the entry's own. Its short-lived children report here too, and are ignored. */
   onStart(fiber: Fiber.Fiber<unknown, unknown>): void {
     this.#fiber ??= fiber
   }
@@ -112,14 +114,14 @@ export class FiberEntry implements Supervisor.Supervisor {
 
   onUnblock(fiber: Fiber.Fiber<unknown, unknown>): void {
     if (fiber !== this.#fiber) return
-    // What it waited on must not be held by who has gone on.
+    // Release the reference, so that a running fiber does not retain what it waited on.
     this.#blockedOn = undefined
     this.#status = "running"
   }
 
   onEnd(): void {}
 
-  /** It died, and will be started again or not. */
+  /** Records a failure. Unless it is `final`, the fiber will be restarted. */
   failed(cause: Cause.Cause<unknown>, final: boolean): void {
     this.restarts += final ? 0 : 1
     this.#status = final ? "given up" : "restarting"
@@ -160,7 +162,7 @@ export class FiberEntry implements Supervisor.Supervisor {
   }
 }
 
-/** What is wrong or busy comes first, the rest in the order of their start. */
+/** Ranks failed and busy fibers first. Fibers of equal rank are listed in start order. */
 const urgency = (entry: FiberEntry): number => {
   if (entry.status === "given up") return 0
   if (entry.status === "restarting") return 1
@@ -171,7 +173,7 @@ const urgency = (entry: FiberEntry): number => {
 export class FiberRegistry {
   readonly #live = new Set<FiberEntry>()
   #givenUp: Array<FiberEntry> = []
-  /** Of fibers that have gone, by part. */
+  /** The restarts of fibers that have ended, by component. */
   readonly #pastRestarts = new Map<string, number>()
   #lastId = 0
 
@@ -193,7 +195,7 @@ export class FiberRegistry {
     return this.#live.size
   }
 
-  /** Given up and not yet forgotten. */
+  /** The number of permanently failed fibers that are still retained. */
   get givenUp(): number {
     return this.#givenUp.length
   }
@@ -215,7 +217,7 @@ export class FiberRegistry {
     return [...parts.values()].sort((a, b) => (a.part < b.part ? -1 : 1))
   }
 
-  /** `search`: a part of the name, whatever its case. */
+  /** Lists fibers. `search` is a case-insensitive substring of the name. */
   look(options: { readonly limit: number; readonly search?: string | undefined }): FibersView {
     const search = options.search?.toLowerCase() ?? ""
     const found = [...this.#givenUp, ...this.#live].filter((entry) => entry.options.name.toLowerCase().includes(search))
@@ -228,7 +230,7 @@ export class FiberRegistry {
   }
 }
 
-/** One a node; what is started outside of any node shares one. */
+/** One per node. Components that are started outside a node share a default. */
 export const Fibers: Context.Reference<FiberRegistry> = Context.Reference("chronik/Fibers", {
   defaultValue: () => new FiberRegistry()
 })

@@ -1,17 +1,17 @@
 /**
- * How often which size came: counters for powers of two, made once, written without an allocation.
+ * A histogram with power-of-two buckets. It is allocated once, and recording allocates nothing.
  *
- * `record` costs a few nanoseconds, so it may stand on the path of each request. Values are microseconds, bytes or counts; a
- * reader that wants seconds scales the bounds when it reads.
+ * `record` costs a few nanoseconds, so it can be on the path of every request. Values are microseconds, bytes or
+ * counts. A reader that wants seconds scales the bounds.
  */
 
 export class Histogram {
-  /** Values in (2^(i-1), 2^i], from `lowestLog2` on; the last one has everything larger. */
+  /** The counts of values in (2^(i-1), 2^i], starting at `lowestLog2`. The last bucket counts all larger values. */
   readonly counts: Float64Array
   readonly lowestLog2: number
   sum = 0
 
-  /** Buckets from 2^`lowestLog2` to 2^`highestLog2`, at most 2^31, and one for what is larger. */
+  /** Creates buckets from 2^`lowestLog2` to 2^`highestLog2` (at most 2^31), plus an overflow bucket. */
   constructor(lowestLog2: number, highestLog2: number) {
     this.lowestLog2 = lowestLog2
     this.counts = new Float64Array(highestLog2 - lowestLog2 + 2)
@@ -31,11 +31,11 @@ export class Histogram {
     return count
   }
 
-  /** The upper bound of bucket `i`. */
+  /** Returns the upper bound of bucket `i`. */
   boundAt(i: number): number {
     return i === this.counts.length - 1 ? Number.POSITIVE_INFINITY : 2 ** (this.lowestLog2 + i)
   }
 }
 
-/** From 16 microseconds to 33 seconds. */
+/** Creates a histogram for durations from 16 microseconds to 33 seconds. */
 export const durations = (): Histogram => new Histogram(4, 25)

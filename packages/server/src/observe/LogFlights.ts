@@ -1,7 +1,9 @@
 /**
- * The blocks of the write-ahead log on their way to the disk: when each was written and durable, found by the address of what lies in it.
+ * The history of the WAL's group commits: when each block was written and when it became durable, looked up by WAL
+ * address.
  *
- * So nobody has to be told of a flight to say later how long it took: an append remembers its address, and looks here.
+ * An append therefore needs no notification to learn its timing. It remembers its address, and looks the timing up here
+ * later.
  */
 import { Ring } from "./Rows.ts"
 
@@ -12,7 +14,7 @@ export class LogFlights {
   readonly #ring = new Ring(CAPACITY, COLUMNS)
   readonly #found = { writtenMicros: 0, durableMicros: 0 }
 
-  /** Everything below `endAddress` is durable. */
+  /** Records a group commit, after which everything below `endAddress` is durable. */
   landed(endAddress: number, writtenMicros: number, durableMicros: number): void {
     const at = (this.#ring.count++ % CAPACITY) * COLUMNS
     const { rows } = this.#ring
@@ -21,7 +23,10 @@ export class LogFlights {
     rows[at + 2] = durableMicros
   }
 
-  /** The flight that carried `address`: valid until the next call. Undefined when it is under way, or forgotten. */
+  /**
+   * Returns the group commit that contained `address`; the result is valid until the next call. Returns undefined if it
+   * is still in flight or no longer retained.
+   */
   of(address: number): { readonly writtenMicros: number; readonly durableMicros: number } | undefined {
     const { rows, count, oldest } = this.#ring
     const endAt = (number: number) => rows[(number % CAPACITY) * COLUMNS]!
@@ -31,7 +36,7 @@ export class LogFlights {
       if (endAt(middle) <= address) low = middle + 1
       else high = middle
     }
-    // Of the oldest one nobody knows where it began.
+    // The start address of the oldest retained commit is unknown.
     if (low === count || (low === oldest && oldest > 0)) return undefined
     const at = (low % CAPACITY) * COLUMNS
     this.#found.writtenMicros = rows[at + 1]!

@@ -1,12 +1,12 @@
 /**
- * How late the event loop is, and what of it was garbage collection. One for the process, as the loop is.
+ * Measures event loop delay and garbage collection pauses. Like the event loop, there is one per process.
  *
- * A timer that is due every few milliseconds finds out how late it comes. It runs only while the node has something to do: each
- * request (and each look at the metrics) keeps it going for another second, and an idle node has no timer. Collections are told by
- * Node itself, with their exact times, from the first request on.
+ * A timer that is due every few milliseconds measures how late it fires. It runs only while the node is busy: each
+ * request or metrics scrape keeps it running for another second, and an idle node has no timer. Node itself reports
+ * garbage collections with their exact times, from the first request on.
  *
- * **Precision** the loop stood still at least from the moment at which the timer was due until it came: the true beginning lies up
- * to `PERIOD_MS` earlier.
+ * **Precision** A stall is measured from when the timer was due until it fired. It may have started up to `PERIOD_MS`
+ * earlier.
  */
 import { after, afterReading, type CollectionKind, watchCollections } from "../io/Pulse.ts"
 import { monotonicMicros } from "../io/Turn.ts"
@@ -18,9 +18,9 @@ const QUIET_TICKS_MAX = 200
 
 export class LoopWatch {
   readonly pauses = new PauseRing()
-  /** Microseconds by which the timer was late. */
+  /** The timer's delays, in microseconds. */
   readonly delays = durations()
-  /** Microseconds of each collection, by its kind. */
+  /** The durations of garbage collections in microseconds, by kind. */
   readonly collections: Readonly<Record<CollectionKind, Histogram>> = {
     minor: durations(),
     major: durations(),
@@ -32,17 +32,21 @@ export class LoopWatch {
   #quietTicks = 0
   #running = false
   #dueMicros = 0
-  /** It stood still, and what came meanwhile is not read yet: timers run before sockets. */
+  /**
+   * The start of the last stall, until the data that arrived during it has been read. Timers run before sockets are
+   * polled.
+   */
   #stoodFrom: number | undefined
 
-  /** Something is to be done: called for each request. */
+  /** Keeps the timer running. It is called for each request. */
   touch(): void {
     this.#touched = true
     if (!this.#running) this.#start()
   }
 
   /**
-   * For how long the loop had stood still when something was read at `nowMicros`: it may have come at any moment of that.
+   * Returns how long the loop had been stalled when data was read at `nowMicros`. The data may have arrived at any
+   * point in that time.
    */
   lateMicros(nowMicros: number): number {
     if (!this.#running) return 0

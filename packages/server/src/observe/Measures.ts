@@ -1,55 +1,59 @@
 /**
- * What all floors write down as they work: plain numbers and preallocated histograms, one set a node.
+ * The measurements that all layers record as they work: plain numbers and preallocated histograms, one set per node.
  *
- * Only what nobody could count afterwards is written here. Whatever a service knows anyway (connections, log ends, in-sync
- * sets) is read from it when somebody asks for metrics (`admin/metrics`), and costs nothing until then. Times are microseconds.
+ * It holds only values that cannot be computed later. Values that a service knows anyway (connections, log end offsets,
+ * in-sync replicas) are read from that service on a scrape (`admin/metrics`), and cost nothing until then. Times are in
+ * microseconds.
  *
- * A reference, not a service: a floor that is built without a node, as in a test, writes into a set that nobody reads.
+ * It is a context reference, not a service: a layer that is built without a node, as in a test, writes to a default set
+ * that nothing reads.
  */
 import { Context } from "effect"
 import { durations, Histogram } from "./Histogram.ts"
 import { loopWatch } from "./LoopWatch.ts"
 import { Pauses } from "./Pauses.ts"
 
-/** Api keys are small numbers; what lies above is counted with the last. */
+/** API keys are small numbers. Larger keys are counted in the last slot. */
 const API_KEYS = 128
-/** A sync that takes longer is a stall: whoever waits for it notices. */
+/** An fsync that takes longer than this counts as a stall, because clients notice it. */
 export const STALL_MICROS = 250_000
 
 export class MeasureSet {
-  /** False only where a benchmark compares. */
+  /** Whether to record. Only benchmarks turn it off, to measure the overhead. */
   on = true
-  /** What the node's requests may have met: for traces. */
+  /** The stalls that may have affected the node's requests, for traces. */
   readonly pauses = new Pauses(loopWatch.pauses)
-  /** From a block's write until it is durable. */
+  /** The time from writing a block until it is durable. */
   readonly walSync = durations()
   readonly walBytes = new Histogram(9, 24)
   readonly walFrames = new Histogram(0, 14)
-  /** Syncs beyond `STALL_MICROS`. */
+  /** The number of fsyncs that took longer than `STALL_MICROS`. */
   walStalls = 0
-  /** From the arrival of a produce request until its last batch is in the log's memory. */
+  /** The time from the arrival of a produce request until its last batch is in the in-memory log. */
   readonly produceAppend = durations()
-  /** From there until the block that holds it is written. */
+  /** The time from that append until the batch's block is written. */
   readonly produceWrite = durations()
   readonly produceSync = durations()
-  /** From durable here until committed: what the other replicas take. */
+  /** The time from locally durable until committed, which is the wait for the other replicas. */
   readonly produceCommit = durations()
-  /** For how long fetches without enough to answer were parked. */
+  /** The time that delayed fetches waited for enough data. */
   readonly fetchParked = durations()
   fetchedBytes = 0
-  /** From a proposal of a metadata command until it is applied here. */
+  /** The time from proposing a metadata command until this node has applied it. */
   readonly proposals = durations()
-  /** From being named a partition's leader until what is committed is known and it serves. */
+  /**
+   * The time from being elected a partition's leader until the leader knows the committed offset and serves clients.
+   */
   readonly takeovers = durations()
-  /** Appended to partitions that are here no longer. */
+  /** The bytes appended to partitions that are no longer on this node. */
   pastBytes = 0
   pastRecords = 0
-  /** The topics that metrics name. */
+  /** The topics that have per-topic metrics. */
   readonly namedTopics: Set<string> = new Set()
   readonly #requests: Array<Histogram | undefined> = []
   readonly #errors = new Map<number, Map<number, number>>()
 
-  /** A block of the log is durable; times by `monotonicMicros`. */
+  /** Records that a WAL block is durable. Times are from `monotonicMicros`. */
   committed(writtenMicros: number, durableMicros: number, bytes: number, frames: number): void {
     if (!this.on) return
     const syncMicros = durableMicros - writtenMicros
@@ -61,25 +65,26 @@ export class MeasureSet {
     loopWatch.touch()
   }
 
-  /** The stages of a produce that was written; all times of one clock. */
+  /** Records the stages of a produce request that was written. All times are from the same clock. */
   produced(received: number, appended: number, written: number, durable: number, committed: number): void {
     if (!this.on || appended === 0) return
     this.produceAppend.record(appended - received)
-    // The block is the one that completed the request: not this one's where it was answered for another reason.
+    // The times are those of the block that completed the request. If the request completed for another reason, they
+    // belong to a different block.
     if (written < appended || durable < written || committed < durable) return
     this.produceWrite.record(written - appended)
     this.produceSync.record(durable - written)
     this.produceCommit.record(committed - durable)
   }
 
-  /** A fetch is answered; `parkedMicros` is 0 for one that found enough at once. */
+  /** Records a completed fetch. `parkedMicros` is 0 if it found enough data at once. */
   fetched(bytes: number, parkedMicros: number): void {
     if (!this.on) return
     this.fetchedBytes += bytes
     if (parkedMicros > 0) this.fetchParked.record(parkedMicros)
   }
 
-  /** `micros` from the arrival of a request until its answer. */
+  /** Records the time from the arrival of a request until its response. */
   answered(apiKey: number, micros: number): void {
     if (!this.on) return
     const key = apiKey < API_KEYS ? apiKey : API_KEYS - 1
@@ -95,7 +100,7 @@ export class MeasureSet {
     this.pastRecords += partition.appendedRecords
   }
 
-  /** Counts an answer with an error, NONE is none. Bounded by the error codes that there are. */
+  /** Counts an error response, and ignores NONE. Memory is bounded by the number of error codes. */
   refused(apiKey: number, errorCode: number): void {
     if (errorCode === 0) return
     const known = this.#errors.get(apiKey)

@@ -1,7 +1,7 @@
 /**
- * Writes metrics as text, in the format that Prometheus and everything like it reads (exposition format 0.0.4).
+ * Writes metrics in the Prometheus text exposition format, version 0.0.4.
  *
- * Names, units and suffixes are the caller's: base units (seconds, bytes), `_total` for what only grows.
+ * The caller chooses names, units and suffixes: base units (seconds, bytes), and `_total` for counters.
  */
 import type { Histogram } from "./Histogram.ts"
 
@@ -11,7 +11,10 @@ export type Labels = Readonly<Record<string, string | number>>
 
 type Kind = "counter" | "gauge" | "histogram"
 
-/** Of a histogram `value` is the number of values; `buckets` count those up to each bound, the last one has none. */
+/**
+ * One sample. For a histogram, `value` is the number of observations, and `buckets` are cumulative; the last bucket is
+ * unbounded.
+ */
 export interface Sample {
   readonly labels: Labels
   readonly value: number
@@ -48,7 +51,7 @@ export class MetricPage {
     this.#family(name, "gauge", help, [{ labels: {}, value }])
   }
 
-  /** A family with labels; without samples it says at least that it exists. */
+  /** Adds a metric family with labels. Without samples, its HELP and TYPE lines are still written. */
   labelled(
     name: string,
     kind: "counter" | "gauge",
@@ -63,7 +66,10 @@ export class MetricPage {
     )
   }
 
-  /** `scale` turns what was recorded into the unit of the name: 1e-6 for microseconds in seconds. */
+  /**
+   * Adds a histogram family. `scale` converts recorded values to the metric's unit, such as 1e-6 from microseconds to
+   * seconds.
+   */
   histograms(
     name: string,
     help: string,
@@ -78,12 +84,12 @@ export class MetricPage {
     )
   }
 
-  /** In the order in which they were written. */
+  /** The families, in the order in which they were added. */
   get families(): ReadonlyArray<Family> {
     return [...this.#families.values()]
   }
 
-  /** Of all families, in their order. */
+  /** The names of all families, in the same order. */
   get names(): ReadonlySet<string> {
     return new Set(this.#families.keys())
   }
@@ -103,7 +109,7 @@ const histogramSample = (labels: Labels, histogram: Histogram, scale: number): S
   let count = 0
   histogram.counts.forEach((each, i) => {
     count += each
-    // 2^i microseconds are no round seconds: six digits tell them apart.
+    // 2^i microseconds is not a round number of seconds. Six digits are enough to keep the bounds distinct.
     buckets.push({ atMost: Number((histogram.boundAt(i) * scale).toPrecision(6)), count })
   })
   return { labels, value: count, sum: histogram.sum * scale, buckets }

@@ -30,12 +30,12 @@ export class ProblemList {
     for (const listener of this.#listeners) listener(problem, "cleared")
   }
 
-  /** For problems of the whole node, which have no partition. */
+  /** Returns whether there is a node-wide problem of this kind, one without a partition. */
   has(kind: ProblemKind): boolean {
     return this.#problems.has(keyOf({ kind }))
   }
 
-  /** The node accepts no writes at all. */
+  /** Whether the node rejects all writes. */
   get isUnavailable(): boolean {
     return WRITE_PROBLEMS.some((kind) => this.has(kind)) || this.has("no-controller")
   }
@@ -45,7 +45,7 @@ export class ProblemList {
     return [...this.#problems.values()]
   }
 
-  /** Calls back on each change until the returned function is called. */
+  /** Calls the listener on each change, until the returned function is called. */
   listen(listener: ProblemListener): () => void {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)

@@ -1,8 +1,8 @@
 /**
- * When this process, or the disk under it, stood still: the times that explain why a request was slow.
+ * Records stalls of the process and of its disk, which explain why a request was slow.
  *
- * Two preallocated rings: what stops the whole process (the event loop, garbage collection) is one process's, the disk is a
- * node's. Times are `monotonicMicros()`.
+ * There are two preallocated rings: one per process for event loop stalls and garbage collection, and one per node for
+ * the disk. Times are from `monotonicMicros()`.
  */
 
 export type PauseKind = "event-loop" | "garbage-collection" | "disk"
@@ -13,7 +13,7 @@ export interface Pause {
   readonly toMicros: number
 }
 
-/** What is shorter explains nothing. */
+/** Shorter pauses are not recorded, because they explain nothing. */
 export const PAUSE_MICROS_MIN = 5_000
 const CAPACITY = 1_024
 const KINDS: ReadonlyArray<PauseKind> = ["event-loop", "garbage-collection", "disk"]
@@ -30,7 +30,7 @@ export class PauseRing {
     this.#rows[at + 2] = toMicros
   }
 
-  /** Those that overlap the given time, whole. */
+  /** Returns the pauses that overlap the interval, without clipping them. */
   between(fromMicros: number, toMicros: number): ReadonlyArray<Pause> {
     const rows = this.#rows
     const found: Array<Pause> = []
@@ -43,10 +43,10 @@ export class PauseRing {
   }
 }
 
-/** By how much the end of a standing loop and of what it kept from being noticed may differ. */
+/** The tolerance between the end of an event loop stall and the end of a disk operation whose completion it delayed. */
 const SLACK_MICROS = 2_000
 
-/** What a node's requests may have met. */
+/** The stalls that may have affected a node's requests. */
 export class Pauses {
   readonly #disk = new PauseRing()
   readonly #process: PauseRing
@@ -59,13 +59,16 @@ export class Pauses {
     this.#disk.add("disk", fromMicros, toMicros)
   }
 
-  /** In the order of their beginnings. */
+  /** Returns the pauses that overlap the interval, sorted by start time. */
   between(fromMicros: number, toMicros: number): ReadonlyArray<Pause> {
     const disk = this.#disk.between(fromMicros, toMicros).flatMap((pause) => this.#diskAlone(pause))
     return [...this.#process.between(fromMicros, toMicros), ...disk].sort((a, b) => a.fromMicros - b.fromMicros)
   }
 
-  /** A disk that answered while the loop stood still was heard only afterwards: that time is the loop's. */
+  /**
+   * Trims a disk stall that ended with an event loop stall. The disk's completion was noticed late, so that time
+   * belongs to the event loop.
+   */
   #diskAlone(pause: Pause): ReadonlyArray<Pause> {
     const { fromMicros, toMicros } = pause
     const heardLate = this.#process

@@ -1,17 +1,17 @@
 /**
- * The flight recorder: when each request passed each stage, always on, at the price of a few stores.
+ * The flight recorder stores when each request passed each stage. It is always on, and costs a few stores per request.
  *
  * | API | first | second | third | fourth |
  * |---|---|---|---|---|
- * | Produce | appended to the log's memory | its block written | durable here | committed |
- * | Fetch | began to wait for records | had them, or waited enough | | |
- * | all others | began | asked the metadata log or a coordinator | had its answer | which of the two |
+ * | Produce | appended in memory | block written | locally durable | committed |
+ * | Fetch | long poll started | long poll ended | | |
+ * | others | handling started | called the metadata log or a coordinator | got its response | which of the two |
  *
- * A ring holds the newest requests, another one what this node wrote as a follower, and `Hour`s the slowest and the failed of each API and
- * minute. Callers pass the times that they already have. What a request has in common with others (its block, the
- * acknowledgements of other nodes) is written once by whoever knows it, and joined when a row is looked at or kept.
+ * One ring holds the newest requests, and another holds this node's writes as a follower. `Hour`s keep the slowest and
+ * the failed requests per API and minute. Callers pass timestamps that they already have. Data that requests share (the
+ * WAL block, the acknowledgments of other nodes) is recorded once, and joined when a row is read or kept.
  *
- * Not here: sentences and traces, which `admin/` makes of what is asked for.
+ * `admin/` builds traces and their texts from these rows on demand.
  */
 import { Context } from "effect"
 import { monotonicMicros } from "../io/Turn.ts"
@@ -22,9 +22,9 @@ const REQUESTS = 2_048
 const REPLICATED = 4_096
 const ACKNOWLEDGED = 4_096
 const ACK_COLUMNS = 4
-/** Api keys are small numbers. */
+/** API keys are small numbers. */
 const KEY_MASK = 127
-/** How far back the request is looked for whose answer its client does not take. */
+/** How many requests to search back for the one whose response the client is not reading. */
 const LOOKED_BACK_MAX = 1_024
 
 export interface RecordedRequest {
@@ -45,16 +45,16 @@ export interface Acknowledged {
 
 interface Extra {
   readonly clientId: string | null
-  /** Who had acknowledged what it wrote when it was answered. */
+  /** The followers that had acknowledged the write when the response was sent. */
   readonly acknowledged: ReadonlyArray<Acknowledged>
 }
 
-/** A row as it is looked at, with the columns of `At`. */
+/** A row as readers see it, with the columns of `At`. */
 export interface Recorded extends Extra {
   readonly row: Float64Array
 }
 
-/** The partitions of a Produce request, as in its response. A row has room for only one of them. */
+/** The partitions of a Produce request, as in its response. A row has space for only one of them. */
 export type Produced = ReadonlyArray<{
   readonly name?: string | undefined
   readonly topicId?: string | undefined
@@ -64,18 +64,18 @@ export type Produced = ReadonlyArray<{
   }>
 }>
 
-/** In the fourth column of all that are neither Produce nor Fetch. */
+/** The component that a request called. Stored in the fourth column for APIs other than Produce and Fetch. */
 export const AskedOf = { nobody: 0, metadata: 1, coordinator: 2 } as const
 export type AskedOf = (typeof AskedOf)[keyof typeof AskedOf]
 
 export class Recorder {
-  /** False only where a benchmark compares. */
+  /** Whether to record. Only benchmarks turn it off, to measure the overhead. */
   on = true
   readonly flights = new LogFlights()
   readonly #requests = new Ring(REQUESTS)
   readonly #clients: Array<string | null> = new Array(REQUESTS).fill(null)
   readonly #hours: Array<Hour<Extra> | undefined> = new Array(KEY_MASK + 1).fill(undefined)
-  /** By API: what took no longer is not among the slowest of this minute. */
+  /** Per API, the latency that a request must exceed to be among the slowest of this minute. */
   readonly #slowEnough = new Float64Array(KEY_MASK + 1).fill(-1)
   #minuteEnd = 0
   readonly #replicated = new Ring(REPLICATED)
@@ -83,18 +83,18 @@ export class Recorder {
   #durableReplicated = 0
   readonly #acknowledged = new Ring(ACKNOWLEDGED, ACK_COLUMNS)
   #listeners: ReadonlyArray<(produced?: Produced) => void> = []
-  /** Told of each row that took longer than its API should. */
+  /** Called for each request that took longer than `slowMicros`. */
   onSlow: ((recorded: Recorded, micros: number) => void) | undefined
   slowMicros = Number.POSITIVE_INFINITY
 
-  /** Requests since the start. */
+  /** The number of requests since the start. */
   get count(): number {
     return this.#requests.count
   }
 
-  // --- written by all floors
+  // --- Recording
 
-  /** An answered request. `waitedMicros`: for how long it waited because its client wants that. */
+  /** Records a completed request. `waitedMicros` is the time that it waited at the client's request. */
   answered(
     request: RecordedRequest,
     answeredMicros: number,
@@ -116,7 +116,7 @@ export class Recorder {
     const place = sequence % REQUESTS
     const at = place * COLUMNS
     const { apiKey, clientId, receivedAtMicros, stalledMicros } = request
-    // In the order of `At`, by plain numbers: looking each of them up there would double the cost.
+    // Literal indexes, in the order of `At`: looking each one up there would double the cost.
     rows[at] = sequence
     rows[at + 1] = apiKey
     rows[at + 2] = request.connection.id
@@ -134,7 +134,7 @@ export class Recorder {
     rows[at + 14] = endOffset
     rows[at + 15] = address
     rows[at + 16] = stalledMicros
-    // Nearly always the same: then nothing is written, which the garbage collector would have to know of.
+    // The client id rarely changes. Skipping the store then avoids the garbage collector's write barrier.
     if (this.#clients[place] !== clientId) this.#clients[place] = clientId
     const micros = answeredMicros - receivedAtMicros + stalledMicros - waitedMicros
     if (errorCode !== 0 || answeredMicros >= this.#minuteEnd || micros > this.#slowEnough[apiKey & KEY_MASK]!) {
@@ -157,14 +157,17 @@ export class Recorder {
   }
 
   #keptAt = 0
-  /** One function for all rows: a closure each would be an allocation each. */
+  /** One shared function, because a closure per row would allocate. */
   readonly #keep = (kept: Kept<Extra>): void => {
     const { row, clientId, acknowledged } = this.#look(this.#requests.rows, this.#keptAt)
     kept.row.set(row)
     kept.extra = { clientId, acknowledged }
   }
 
-  /** Its client does not take what is sent to it: the newest request of that connection, to be given back to `taken`. */
+  /**
+   * Returns the newest request of a connection whose client is not reading its responses. Pass the result to `taken`
+   * later.
+   */
   untaken(connection: number): Recorded | undefined {
     const { rows, count } = this.#requests
     for (let i = count - 1; i >= Math.max(0, count - LOOKED_BACK_MAX); i--) {
@@ -174,7 +177,7 @@ export class Recorder {
     return undefined
   }
 
-  /** Now it has, or it is gone. */
+  /** Records that the client has read the response or has disconnected. */
   taken(untaken: Recorded, nowMicros: number): void {
     const { row, clientId, acknowledged } = untaken
     row[At.sent] = nowMicros
@@ -188,7 +191,7 @@ export class Recorder {
     })
   }
 
-  /** A batch of a leader is in this node's log, not yet on its disk. */
+  /** Records that a leader's batch is in this follower's log, but not yet on disk. */
   replicated(stream: number, endOffset: number, bytes: number, address: number, nowMicros: number): void {
     if (!this.on) return
     const ring = this.#replicated
@@ -203,7 +206,7 @@ export class Recorder {
     rows[at + At.address] = address
   }
 
-  /** A block of the log is durable, and all below `endAddress` with it. */
+  /** Records that a WAL block is durable, and with it everything below `endAddress`. */
   landed(endAddress: number, writtenMicros: number, durableMicros: number): void {
     if (!this.on) return
     this.flights.landed(endAddress, writtenMicros, durableMicros)
@@ -224,7 +227,7 @@ export class Recorder {
     kept.row.set(this.#replicated.rows.subarray(this.#keptAt, this.#keptAt + COLUMNS))
   }
 
-  /** Another node has the log of a partition that is led here up to `endOffset`. */
+  /** Records that a follower has acknowledged a partition's log up to `endOffset`. */
   acknowledged(stream: number, node: number, endOffset: number, nowMicros: number): void {
     if (!this.on) return
     const { rows } = this.#acknowledged
@@ -235,14 +238,14 @@ export class Recorder {
     rows[at + 3] = nowMicros
   }
 
-  // --- looked at
+  // --- Reading
 
-  /** A copy, joined with what others wrote down about it. */
+  /** Returns a copy of a row, joined with its group commit and its acknowledgments. */
   #look(rows: Float64Array, at: number): Recorded {
     const row = rows.slice(at, at + COLUMNS)
     const address = row[At.address]!
     const flight = address < 0 ? undefined : this.flights.of(address)
-    // A flight that landed after the answer had no part in it.
+    // A group commit that completed after the response was not part of the request.
     if (flight !== undefined && flight.durableMicros <= row[At.answered]!) {
       row[At.second] = flight.writtenMicros
       row[At.third] = flight.durableMicros
@@ -255,7 +258,7 @@ export class Recorder {
     }
   }
 
-  /** The first acknowledgement of each node that covers what the row wrote. */
+  /** Returns each node's first acknowledgment that covers the row's write. */
   #acknowledgedOf(row: Float64Array): ReadonlyArray<Acknowledged> {
     const { rows, count, oldest } = this.#acknowledged
     const first = new Map<number, number>()
@@ -268,7 +271,10 @@ export class Recorder {
     return [...first].map(([node, atMicros]) => ({ node, atMicros }))
   }
 
-  /** The newest `n` requests, newest first; of them those that are wanted, by their row as it was written. */
+  /**
+   * Returns those of the newest `n` requests that pass `isWanted`, newest first. The filter sees the row before it is
+   * joined.
+   */
   last(n: number, isWanted: (row: Float64Array) => boolean = () => true): ReadonlyArray<Recorded> {
     const { rows, count, oldest } = this.#requests
     const out: Array<Recorded> = []
@@ -279,7 +285,7 @@ export class Recorder {
     return out
   }
 
-  /** Of the last hour; `apiKey` undefined: of all. In no order. */
+  /** Returns the requests kept from the last hour, unordered. Without `apiKey`, it covers all APIs. */
   kept(which: "slow" | "failed", apiKey?: number, now = monotonicMicros()): ReadonlyArray<Recorded> {
     const hours = apiKey === undefined ? this.#hours : [this.#hours[apiKey & KEY_MASK]]
     return hours.flatMap((hour) =>
@@ -291,7 +297,7 @@ export class Recorder {
     )
   }
 
-  /** When this node, as a follower, had the log of a stream up to `endOffset`: the row that brought it, if it is remembered. */
+  /** Returns the row of the follower write that brought a log up to `endOffset`, if it is still retained. */
   replicatedRow(stream: number, endOffset: number): Float64Array | undefined {
     const { rows, count, oldest } = this.#replicated
     let found: Float64Array | undefined
@@ -305,7 +311,7 @@ export class Recorder {
     return found ?? kept.find(({ row }) => row[At.stream] === stream && row[At.endOffset] === endOffset)?.row
   }
 
-  /** Calls back with each request until the returned function is called. */
+  /** Calls the listener on each request, until the returned function is called. */
   listen(listener: (produced?: Produced) => void): () => void {
     this.#listeners = [...this.#listeners, listener]
     return () => {
@@ -314,7 +320,7 @@ export class Recorder {
   }
 }
 
-/** One a node; what is started outside of any node shares one. */
+/** One per node. Components that are started outside a node share a default. */
 export const FlightRecorder: Context.Reference<Recorder> = Context.Reference("chronik/FlightRecorder", {
   defaultValue: () => new Recorder()
 })

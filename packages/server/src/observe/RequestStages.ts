@@ -1,4 +1,7 @@
-/** Where a request of a forked handler is: written by what it asks, read when it is answered. */
+/**
+ * The stage times of a request with a forked handler. The components that the handler calls write them, and they are
+ * read when the response is ready.
+ */
 import { Context } from "effect"
 import { monotonicMicros } from "../io/Turn.ts"
 import { AskedOf } from "./Recorder.ts"
@@ -8,7 +11,7 @@ export class Stages {
   toldMicros = 0
   askedOf: AskedOf = AskedOf.nobody
 
-  /** The first question counts, and the last answer. */
+  /** Records the start of a call. A request is timed from its first call to its last response. */
   asked(of: AskedOf): void {
     if (this.askedMicros !== 0) return
     this.askedMicros = monotonicMicros()
@@ -20,7 +23,7 @@ export class Stages {
   }
 }
 
-/** What is asked outside of any request writes into one that nobody reads. */
+/** Calls outside any request write to a default instance that nothing reads. */
 export const RequestStages: Context.Reference<Stages> = Context.Reference("chronik/RequestStages", {
   defaultValue: () => new Stages()
 })

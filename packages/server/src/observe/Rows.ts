@@ -1,11 +1,11 @@
 /**
- * What the flight recorder writes: rows of numbers in preallocated rings, and the few of them that are kept for an hour.
+ * The flight recorder's storage: rows of numbers in preallocated rings, and the few rows that are kept for an hour.
  *
- * A row costs its stores. Of each minute the slowest and the first failed rows are copied aside: most rows cost one comparison for it.
- * Memory is taken with the first row of an hour's minute, and used again an hour later.
+ * Writing a row costs only its stores. The slowest and the first failed rows of each minute are copied aside, which
+ * costs most rows one comparison. A minute's memory is allocated with its first row, and reused an hour later.
  */
 
-/** The columns of a row. Times are `monotonicMicros`, 0 where a stage was not passed. */
+/** The columns of a row. Times are from `monotonicMicros`, or 0 if the stage did not occur. */
 export const At = {
   sequence: 0,
   apiKey: 1,
@@ -13,27 +13,27 @@ export const At = {
   correlationId: 3,
   bytes: 4,
   received: 5,
-  /** What they are is the API's matter: see `Recorder`. */
+  /** The meaning of these four columns depends on the API; see `Recorder`. */
   first: 6,
   second: 7,
   third: 8,
   fourth: 9,
   answered: 10,
-  /** The peer had taken the answer: only where it had not at once. */
+  /** When the client had read the response. Set only if it did not read it at once. */
   sent: 11,
   errorCode: 12,
-  /** The partition's stream in the write-ahead log, or -1. */
+  /** The partition's log id in the WAL, or -1. */
   stream: 13,
   endOffset: 14,
-  /** Of what was appended, in the write-ahead log; or -1. */
+  /** The WAL address of the append, or -1. */
   address: 15,
-  /** Before it was received, microseconds: it may have waited so long to be read. */
+  /** The microseconds that the request may have waited in the socket buffer before it was read. */
   stalled: 16
 } as const
 
 export const COLUMNS = 17
 
-/** Of a minute, each. */
+/** The number of slow rows, and of failed rows, that are kept per minute. */
 const KEPT_MAX = 8
 const MINUTES = 60
 const MINUTE_MICROS = 60_000_000
@@ -50,13 +50,13 @@ export class Ring {
     this.rows = new Float64Array(capacity * columns)
   }
 
-  /** The number of the oldest row that is still there. */
+  /** The sequence number of the oldest retained row. */
   get oldest(): number {
     return Math.max(0, this.count - this.capacity)
   }
 }
 
-/** A row that is kept, with what will be gone from the rings when somebody asks. */
+/** A kept row, with a copy of the data that the rings will have overwritten by the time it is read. */
 export interface Kept<Extra> {
   readonly row: Float64Array
   extra: Extra | undefined
@@ -77,12 +77,12 @@ class Minute<Extra> {
     this.failedCount = 0
   }
 
-  /** A row that took no longer finds no place. */
+  /** The latency that a row must exceed to be kept. */
   get slowEnough(): number {
     return this.slowCount < KEPT_MAX ? -1 : this.#micros[this.#fastest]!
   }
 
-  /** Where a row that took `micros` is to be copied; undefined when there are slower ones enough. */
+  /** Returns the slot for a row that took `micros`, or undefined if all slots hold slower rows. */
   place(micros: number): Kept<Extra> | undefined {
     let place = this.#fastest
     if (this.slowCount < KEPT_MAX) place = this.slowCount++
@@ -104,13 +104,16 @@ const keptAt = <Extra>(kept: Array<Kept<Extra>>, place: number): Kept<Extra> => 
   return kept[place]
 }
 
-/** The slowest and the failed of each minute of the last hour. */
+/** The slowest and the failed rows of each minute of the last hour. */
 export class Hour<Extra> {
   readonly #minutes: Array<Minute<Extra> | undefined> = []
   #current: Minute<Extra> | undefined
   #until = 0
 
-  /** `micros`: what it took, without what it waited on purpose. `keep` fills the place that a row is given. */
+  /**
+   * Offers a row to be kept. `micros` is its latency without intentional waits. `keep` fills the slot that the row
+   * gets.
+   */
   offer(micros: number, failed: boolean, nowMicros: number, keep: (kept: Kept<Extra>) => void): void {
     const minute = this.#current !== undefined && nowMicros < this.#until ? this.#current : this.#next(nowMicros)
     const slow = minute.place(micros)
@@ -119,7 +122,7 @@ export class Hour<Extra> {
     if (place !== undefined) keep(place)
   }
 
-  /** In the present minute, a row that took no longer is not kept for being slow. */
+  /** The latency that a row must exceed to be kept as slow in the current minute. */
   get slowEnough(): number {
     return this.#current?.slowEnough ?? -1
   }

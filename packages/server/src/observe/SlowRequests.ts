@@ -1,4 +1,4 @@
-/** Requests that took so long that somebody will ask why: each is an event that names its trace. */
+/** Reports very slow requests as events that point to their traces. */
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { SyncGroupApi } from "@chronik-effect/core/protocol/messages/14_SyncGroup.ts"
@@ -7,9 +7,9 @@ import type { Recorder } from "./Recorder.ts"
 import { At } from "./Rows.ts"
 
 const SLOW_MICROS = 1_000_000
-/** When a disk stands still, all requests are slow: one of them says it. */
+/** The minimum time between events. When a disk stalls, all requests are slow, and one event is enough. */
 const SILENT_MICROS = 1_000_000
-/** They wait for the other members of their group. */
+/** These requests wait for other group members by design. */
 const PATIENT: ReadonlySet<number> = new Set([JoinGroupApi.key, SyncGroupApi.key])
 
 export const tellSlowRequests = (recorder: Recorder, events: EventLog): void => {
@@ -20,7 +20,7 @@ export const tellSlowRequests = (recorder: Recorder, events: EventLog): void => 
     if (PATIENT.has(key) || row[At.answered]! < told + SILENT_MICROS) return
     told = row[At.answered]!
     const api = apiName(key)
-    events.add("slow-request", `${api} took ${(micros / 1_000_000).toFixed(2)} s: "trace --slowest" shows why.`, {
+    events.add("slow-request", `${api} took ${(micros / 1_000_000).toFixed(2)} s. Run "trace --slowest" to see why.`, {
       api,
       durationMs: micros / 1_000
     })

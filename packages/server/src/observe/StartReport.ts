@@ -1,20 +1,23 @@
 /**
- * What a node knows when it is ready: plain data for the start-up banner, for `startBroker`, and for tests.
+ * The facts about a node that has started, as plain data for the startup banner, `startBroker` and tests.
  *
- * The server fills it once, after its listener accepts; nobody changes it afterwards. How it looks on a terminal is
- * `packages/cli/src/render/banner.ts`.
+ * The server creates the report once, after its listener accepts connections, and never changes it.
+ * `packages/cli/src/render/banner.ts` renders it for the terminal.
  */
 import type { SecurityProtocol } from "../config/Listeners.ts"
 import type { Durability } from "../config/NodeConfig.ts"
 
 export interface RecoveryFacts {
-  /** The last process on this data directory stopped in order: nothing had to be scanned beyond the checkpoint. */
+  /**
+   * Whether the last process on this data directory stopped gracefully, so that nothing after the checkpoint had to be
+   * scanned.
+   */
   readonly cleanStop: boolean
   readonly topics: number
   readonly partitions: number
-  /** Record batches found in WAL frames at start; 0 on an empty directory. */
+  /** The number of WAL records found at startup; 0 for an empty directory. */
   readonly walFrames: number
-  /** Bytes of an unfinished block that were cut off the WAL's end. */
+  /** The bytes of an incomplete block that were truncated from the end of the WAL. */
   readonly tornBytes: number
   readonly elapsedMs: number
 }
@@ -22,9 +25,9 @@ export interface RecoveryFacts {
 export interface AdminAddress {
   readonly host: string
   readonly port: number
-  /** The port that it would have had, if another process had not. */
+  /** The preferred port, if another process was using it. */
   readonly insteadOf?: number | undefined
-  /** Where the generated admin key is. */
+  /** The path of the generated admin key. */
   readonly keyFile?: string | undefined
 }
 
@@ -33,9 +36,9 @@ export interface ListenerReport {
   readonly protocol: SecurityProtocol
   readonly host: string
   readonly port: number
-  /** What clients are told that have come by it. */
+  /** The address that is advertised to the clients of this listener. */
   readonly advertised: { readonly host: string; readonly port: number }
-  /** Others reach it, and nobody has to say who he is. */
+  /** Whether other hosts can connect without authenticating. */
   readonly open: boolean
 }
 
@@ -43,40 +46,45 @@ export interface StartReport {
   readonly version: string
   readonly nodeId: number
   readonly clusterId: string
-  /** Where the listener is bound. */
+  /** The address that the listener has bound. */
   readonly host: string
   readonly port: number
-  /** What Metadata tells clients. */
+  /** The address that Metadata advertises to clients. */
   readonly advertisedHost: string
   readonly advertisedPort: number
-  /** All listeners, the one above first. */
+  /** All listeners. The first is the one described above. */
   readonly listeners: ReadonlyArray<ListenerReport>
-  /** Where operators look in, if anywhere. */
+  /** The admin port, if there is one. */
   readonly admin?: AdminAddress | undefined
   readonly durability: Durability
-  /** Present on a node with peers that answers changes of configs before a quorum has them. */
+  /** Set on a cluster node that acknowledges config changes before a quorum has them. */
   readonly metadataAcks?: "leader" | undefined
-  /** Absolute; absent for an ephemeral node. */
+  /** An absolute path. Undefined for an ephemeral node. */
   readonly dataDir?: string | undefined
-  /** p50 of a write + fdatasync of one small block, measured at this start; absent when nothing is synced. */
+  /**
+   * The p50 latency of writing and fdatasyncing one small block, measured at startup. Undefined if nothing is synced.
+   */
   readonly fsyncMicros?: number | undefined
-  /** True when this start created the data directory's content. */
+  /** Whether this start initialized the data directory. */
   readonly fresh: boolean
   readonly recovery: RecoveryFacts
-  /** From the start of the process (or of the call, when embedded) until the listener accepted. */
+  /** The time from the start of the process (or from the call, if embedded) until the listener accepted connections. */
   readonly readyMs: number
 }
 
-/** A node that is up, for callers outside of Effect: the command line and tests. */
+/** A running node, for callers outside Effect: the command line and tests. */
 export interface RunningNode {
-  /** Where clients connect. */
+  /** The address that clients connect to. */
   readonly host: string
   readonly port: number
-  /** `host:port`, as clients take it. */
+  /** The bootstrap address for Kafka clients, as `host:port`. */
   readonly bootstrap: string
   readonly report: StartReport
-  /** Resolves with a sentence when the node cannot go on (a failed fsync); never, while it can and after `close`. */
+  /**
+   * Resolves with the reason if the node cannot continue, for example after a failed fsync. Otherwise it stays pending,
+   * even after `close`.
+   */
   readonly failed: Promise<string>
-  /** A clean stop; the same promise when called again. */
+  /** Stops the node gracefully. Repeated calls return the same promise. */
   readonly close: () => Promise<void>
 }

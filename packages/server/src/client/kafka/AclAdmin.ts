@@ -1,4 +1,4 @@
-/** ACLs from the outside: listed, created and deleted, on any Kafka-compatible cluster that has an authorizer. */
+/** Client calls that list, create and delete ACLs, on any Kafka-compatible cluster that has an authorizer. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeAclsApi } from "@chronik-effect/core/protocol/messages/29_DescribeAcls.ts"
 import { CreateAclsApi } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
@@ -52,12 +52,12 @@ export const listAcls = (client: KafkaClient, filter: AclFilter): Effect.Effect<
   client.atController((connection) =>
     Effect.gen(function* () {
       const answer = yield* connection.request(DescribeAclsApi, filterFields(filter))
-      yield* check("The ACLs", answer)
+      yield* check("Listing ACLs", answer)
       return answer.resources.flatMap((resource) => resource.acls.map((acl) => aclOf(resource, acl)))
     })
   )
 
-/** Those that are there already stay. */
+/** Creates ACLs. ACLs that already exist are left unchanged. */
 export const createAcls = (client: KafkaClient, acls: ReadonlyArray<Acl>): Effect.Effect<void, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
@@ -67,11 +67,11 @@ export const createAcls = (client: KafkaClient, acls: ReadonlyArray<Acl>): Effec
         permissionType: permission
       }))
       const { results } = yield* connection.request(CreateAclsApi, { creations })
-      for (const result of results) yield* check("An ACL", result)
+      for (const result of results) yield* check("Creating an ACL", result)
     })
   )
 
-/** Gives those that are gone. */
+/** Deletes the ACLs that match the filters, and returns them. */
 export const deleteAcls = (
   client: KafkaClient,
   filters: ReadonlyArray<AclFilter>
@@ -79,12 +79,12 @@ export const deleteAcls = (
   client.atController((connection) =>
     Effect.gen(function* () {
       const answer = yield* connection.request(DeleteAclsApi, { filters: filters.map(filterFields) })
-      for (const result of answer.filterResults) yield* check("The ACLs", result)
+      for (const result of answer.filterResults) yield* check("Deleting ACLs", result)
       return answer.filterResults.flatMap(({ matchingAcls }) => matchingAcls.map((acl) => aclOf(acl, acl)))
     })
   )
 
-/** What the authorizer of a broker goes by beside its ACLs. */
+/** The broker configs that the authorizer uses in addition to the ACLs. */
 export interface AuthorizerSettings {
   readonly isOn: boolean
   readonly superUsers: string

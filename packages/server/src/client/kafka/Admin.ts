@@ -1,5 +1,5 @@
 /**
- * Topics from the outside: create, list, describe, delete; offsets of partitions.
+ * Client calls that create, list, describe and delete topics, and look up partition offsets.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -14,16 +14,16 @@ import type { KafkaClient, TopicMetadata } from "./KafkaClient.ts"
 
 export interface NewTopic {
   readonly name: string
-  /** Absent: the broker's default. */
+  /** Default: the broker's default. */
   readonly partitions?: number | undefined
   readonly replicationFactor?: number | undefined
-  /** The nodes of each partition, its first leader first; instead of the two numbers. */
+  /** The replicas of each partition, preferred leader first. Replaces `partitions` and `replicationFactor`. */
   readonly assignments?: ReadonlyArray<ReadonlyArray<number>> | undefined
   readonly configs?: ReadonlyMap<string, string> | undefined
 }
 
 export interface CreatedTopic {
-  /** -1 from brokers that do not say. */
+  /** -1 if the broker does not report it. */
   readonly partitions: number
   readonly replicationFactor: number
 }
@@ -31,7 +31,7 @@ export interface CreatedTopic {
 export interface ConfigEntry {
   readonly name: string
   readonly value: string | null
-  /** `ConfigSource` of Kafka: 1 is set on the topic itself, 5 a default. */
+  /** Kafka's `ConfigSource`: 1 if the config is set on the topic, 5 for a default. */
   readonly source: number
 }
 
@@ -47,7 +47,10 @@ export const createTopic = (client: KafkaClient, topic: NewTopic): Effect.Effect
     replicationFactor: made.replicationFactor
   }))
 
-/** Checks that the topic could be created, and returns the configs that it would have; none if the broker does not say. */
+/**
+ * Checks that the topic could be created, and returns the configs that it would have. The map is empty if the broker
+ * does not report them.
+ */
 export const validateTopic = (
   client: KafkaClient,
   topic: NewTopic
@@ -119,12 +122,12 @@ export const deleteTopic = (client: KafkaClient, name: string): Effect.Effect<vo
       const code = gone?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
       if (code === ErrorCode.NONE) return
       const error = brokerError(code, `Deleting topic ${name}`, gone?.errorMessage)
-      // Retriable for one who waits for a topic to appear; here it is the answer.
+      // The error is retriable for a caller that waits for a topic to appear, but here it is final.
       return yield* code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
     })
   )
 
-/** Everything below `offset` (-1: all that there is) goes. Gives the first offset that is left. */
+/** Deletes the records below `offset`, or all records if it is -1. Returns the new log start offset. */
 export const deleteRecords = (
   client: KafkaClient,
   name: string,
@@ -148,7 +151,7 @@ export const deleteRecords = (
     })
   )
 
-/** All topics, by name. */
+/** Returns all topics, sorted by name. */
 export const listTopics = (client: KafkaClient): Effect.Effect<ReadonlyArray<TopicMetadata>, ClientError> =>
   client.atAny(() =>
     Effect.map(client.metadata(null), (answer) =>
@@ -156,14 +159,17 @@ export const listTopics = (client: KafkaClient): Effect.Effect<ReadonlyArray<Top
     )
   )
 
-/** One topic as it is now, with or without leaders. A broker is waited for; a topic that does not exist is not. */
+/**
+ * Returns the current metadata of a topic, with or without leaders. It retries while no broker is available, but not if
+ * the topic does not exist.
+ */
 export const findTopic = (client: KafkaClient, name: string): Effect.Effect<TopicMetadata, ClientError> =>
   Effect.andThen(
     client.atAny(() => client.metadata([name])),
     client.placement(name)
   )
 
-/** The configs of a topic that the broker knows. */
+/** Returns all configs of a topic. */
 export const topicConfigs = (
   client: KafkaClient,
   name: string
@@ -184,11 +190,17 @@ export const topicConfigs = (
 
 const READ_COMMITTED = 1
 
-/** How far a reader of committed records gets now: an open transaction may be in its way. */
+/**
+ * Returns the last stable offset, which is how far a read_committed consumer can read. An open transaction holds it
+ * back.
+ */
 export const readableEnd = (client: KafkaClient, name: string, partition: number): Effect.Effect<number, ClientError> =>
   listOffset(client, name, partition, LATEST, READ_COMMITTED)
 
-/** The offset of one partition: `EARLIEST`, `LATEST`, or of the first record at or after a time in milliseconds. */
+/**
+ * Returns an offset of one partition: `EARLIEST`, `LATEST`, or the offset of the first record at or after a time in
+ * milliseconds.
+ */
 export const listOffset = (
   client: KafkaClient,
   name: string,
@@ -207,7 +219,7 @@ export const listOffset = (
       const found = answer.topics[0]?.partitions[0]
       const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
       if (found === undefined || code !== ErrorCode.NONE) {
-        return yield* brokerError(code, `The offset of ${name}-${partition}`)
+        return yield* brokerError(code, `Listing the offsets of ${name}-${partition}`)
       }
       return found.offset
     })

@@ -1,26 +1,26 @@
 /**
- * What can go wrong for a client, in one type: each with a sentence, and whether the same call may succeed a little later.
+ * The client's single error type. Each error has a message, and says whether a retry may succeed.
  */
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Data from "effect/Data"
 
 export type ClientErrorKind =
-  /** No connection could be made. */
+  /** The connection could not be established. */
   | "connect"
-  /** A broker is there, and its certificate is not taken, or ours. */
+  /** The broker is reachable, but one side rejected the other's TLS certificate. */
   | "certificate"
-  /** A broker answers, and the address that it gives for another one (or itself) leads nowhere from here. */
+  /** A broker responded, but an address that it advertises is unreachable from here. */
   | "advertised"
-  /** The connection broke while an answer was awaited: the request may have been executed. */
+  /** The connection closed before the response arrived. The request may have been executed. */
   | "closed"
   | "timeout"
-  /** The broker wants to know who asks, and refuses what it was told. */
+  /** SASL authentication failed. */
   | "login"
-  /** The broker does not offer the API, or no version that this client speaks. */
+  /** The broker does not support the API in any version that this client supports. */
   | "unsupported"
-  /** The broker answered with an error code. */
+  /** The broker returned an error code. */
   | "broker"
-  /** The broker's answer does not follow the protocol, or its data fails a check. */
+  /** The response violates the protocol, or its data fails a check. */
   | "protocol"
 
 export class ClientError extends Data.TaggedError("ClientError")<{
@@ -31,7 +31,7 @@ export class ClientError extends Data.TaggedError("ClientError")<{
   readonly code: number
 }> {}
 
-/** Codes after which new metadata or a little patience helps. */
+/** The errors that fresh metadata or a short wait can resolve. */
 const RETRIABLE_NAMES: ReadonlySet<string> = new Set([
   "UNKNOWN_TOPIC_OR_PARTITION",
   "LEADER_NOT_AVAILABLE",
@@ -59,7 +59,7 @@ export const brokerError = (code: number, what: string, detail?: string | null):
     kind: "broker",
     code,
     retriable: RETRIABLE_NAMES.has(name),
-    message: `${what}: the broker answers ${name} (${code})${detail ? `: ${detail}` : ""}`
+    message: `${what}: the broker returned ${name} (${code})${detail ? `: ${detail}` : ""}`
   })
 }
 
@@ -74,6 +74,6 @@ const RETRIABLE_KINDS: ReadonlySet<ClientErrorKind> = new Set([
 export const clientError = (kind: Exclude<ClientErrorKind, "broker">, message: string): ClientError =>
   new ClientError({ kind, message, code: 0, retriable: RETRIABLE_KINDS.has(kind) })
 
-/** The same error where asking again would not help. */
+/** Returns the same error, marked as not retriable. */
 export const notRetriable = (error: ClientError): ClientError =>
   new ClientError({ kind: error.kind, message: error.message, code: error.code, retriable: false })

@@ -1,7 +1,8 @@
 /**
- * How this client says who it is: SCRAM, or PLAIN where a broker has nothing else.
+ * SASL authentication for the client: SCRAM, or PLAIN for brokers that offer nothing else.
  *
- * SCRAM shows no password, and the broker proves that it knows it, too: one that does not is refused.
+ * SCRAM does not send the password, and the broker must prove that it knows the credentials too. A broker that cannot
+ * is rejected.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
@@ -17,9 +18,9 @@ import type { Connection } from "./Connection.ts"
 export interface ClientLogin {
   readonly user: string
   readonly password: string
-  /** Default SCRAM-SHA-256. */
+  /** Default: SCRAM-SHA-256. */
   readonly mechanism?: string | undefined
-  /** `user` is the id of a delegation token and `password` its secret. */
+  /** Whether `user` is the id of a delegation token and `password` its secret. */
   readonly token?: boolean | undefined
 }
 
@@ -29,9 +30,9 @@ const encoded = (text: string): Uint8Array => new TextEncoder().encode(text)
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64")
 const fromBase64 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "base64"))
 
-/** A login that was refused does not get better by trying again. */
+/** Returns an authentication error. It is not retriable. */
 const refused = (connection: Connection, why: string): ClientError =>
-  clientError("login", `The broker ${connection.address} lets nobody in like this: ${why}`)
+  clientError("login", `Authentication with the broker ${connection.address} failed: ${why}`)
 
 export const logIn = Effect.fnUntraced(function* (
   connection: Connection,
@@ -51,7 +52,7 @@ export const logIn = Effect.fnUntraced(function* (
     Effect.flatMap(connection.request(SaslAuthenticateApi, { authBytes: encoded(token) }), (answer) =>
       answer.errorCode === ErrorCode.NONE
         ? Effect.succeed(new TextDecoder().decode(answer.authBytes))
-        : Effect.fail(refused(connection, answer.errorMessage ?? "the user name or the password is wrong."))
+        : Effect.fail(refused(connection, answer.errorMessage ?? "wrong user name or password."))
     )
   if (mechanism === "PLAIN") yield* say(`\0${login.user}\0${login.password}`)
   else yield* scram(connection, login, mechanism, say)
@@ -64,13 +65,13 @@ const scram = Effect.fnUntraced(function* (
   say: (token: string) => Effect.Effect<string, ClientError>
 ): Effect.fn.Return<void, ClientError> {
   const mechanism = SCRAM_MECHANISMS.get(name)
-  if (mechanism === undefined) return yield* refused(connection, `this client does not know ${name}.`)
+  if (mechanism === undefined) return yield* refused(connection, `this client does not support ${name}.`)
   const nonce = Buffer.from(runtime.randomBytes(24)).toString("base64url")
   const first = `n=${scramName(user)},r=${nonce}${token ? ",tokenauth=true" : ""}`
   const challenge = yield* say(`n,,${first}`)
   const asked = parseScramChallenge(challenge)
   if (asked === undefined || !asked.nonce.startsWith(nonce)) {
-    return yield* refused(connection, "its answer is none of SCRAM.")
+    return yield* refused(connection, "its response is not a valid SCRAM message.")
   }
   const final = `c=biws,r=${asked.nonce}`
   const said = `${first},${challenge},${final}`
@@ -84,6 +85,6 @@ const scram = Effect.fnUntraced(function* (
   const answer = yield* say(`${final},p=${base64(proof)}`)
   const signature = /^v=([A-Za-z0-9+/]+=*)/.exec(answer)?.[1]
   if (signature === undefined || !sameHash(fromBase64(signature), serverSignature)) {
-    return yield* refused(connection, "it does not know the password itself. Is it the broker that you mean?")
+    return yield* refused(connection, "its SCRAM signature is invalid, so it does not know the password. Is this the right broker?")
   }
 })

@@ -1,8 +1,8 @@
 /**
- * A cluster from the outside: which nodes live, who leads, what is missing; and where partitions are to be.
+ * Client calls for the whole cluster: the state of nodes and partitions, leader elections and reassignments.
  *
- * Made of what any broker answers (DescribeCluster, Metadata, DescribeQuorum, ListPartitionReassignments); what a cluster does not offer is left
- * out of the answer, not guessed.
+ * They use standard Kafka APIs (DescribeCluster, Metadata, DescribeQuorum, ListPartitionReassignments). Information
+ * that a cluster does not offer is omitted, not guessed.
  */
 import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { type PlacedPartition, spread } from "@chronik-effect/core/metadata/Spread.ts"
@@ -28,7 +28,7 @@ export interface NodeStatus {
   readonly host: string
   readonly port: number
   readonly rack: string | null
-  /** Takes part: the cluster hears from it. */
+  /** Whether the controller receives the node's heartbeats. */
   readonly alive: boolean
   readonly leads: number
   readonly replicas: number
@@ -37,7 +37,7 @@ export interface NodeStatus {
 export interface PartitionStatus {
   readonly topic: string
   readonly partition: number
-  /** -1: nobody. */
+  /** The leader's node id, or -1 if there is no leader. */
   readonly leader: number
   readonly replicas: ReadonlyArray<number>
   readonly inSync: ReadonlyArray<number>
@@ -52,12 +52,12 @@ export interface Move {
 
 export interface ClusterStatus {
   readonly clusterId: string
-  /** -1: nobody, for now. */
+  /** The controller's node id, or -1 if there is currently no controller. */
   readonly controller: number
   readonly nodes: ReadonlyArray<NodeStatus>
   readonly topics: number
   readonly partitions: ReadonlyArray<PartitionStatus>
-  /** Reassignments under way; null where the cluster does not tell. */
+  /** Reassignments in progress, or null if the cluster does not report them. */
   readonly moves: ReadonlyArray<Move> | null
 }
 
@@ -79,7 +79,7 @@ export const fencedNodes = (client: KafkaClient): Effect.Effect<ReadonlyArray<nu
     brokers.filter(({ isFenced }) => isFenced).map(({ brokerId }) => brokerId)
   )
 
-/** Who leads the metadata log. Brokers name another one, or themselves, as the controller to clients. */
+/** Returns the leader of the metadata log. The controller id that brokers report to clients may be any broker. */
 const controllerOf = Effect.fnUntraced(function* (connection: Connection) {
   const version = connection.versionOf(DescribeQuorumApi)
   if (typeof version !== "number") return undefined
@@ -108,7 +108,7 @@ const listMoves = Effect.fnUntraced(function* (connection: Connection) {
 export const clusterStatus = (client: KafkaClient): Effect.Effect<ClusterStatus, ClientError> =>
   client.atAny(() =>
     Effect.gen(function* () {
-      // First, because it passes over brokers that are cut off from the controller.
+      // Metadata comes first, because that call skips brokers that are disconnected from the controller.
       const { topics } = yield* client.metadata(null)
       const connection = yield* client.any
       const cluster = yield* describe(connection)
@@ -147,10 +147,13 @@ export const clusterStatus = (client: KafkaClient): Effect.Effect<ClusterStatus,
     })
   )
 
-/** A node that does not answer has had its say elsewhere. */
+/** The timeout per node. A node that does not respond is reported by other checks. */
 const LISTENERS_MS_MAX = 2_000
 
-/** Where others reach nodes that live, and nobody has to say who he is: `NAME://host:port`. Of nodes that tell it. */
+/**
+ * Returns the listeners (`NAME://host:port`) that accept unauthenticated clients from other hosts. Nodes that are down
+ * or do not report their configs are skipped.
+ */
 export const openListeners = (
   client: KafkaClient,
   nodes: ReadonlyArray<NodeStatus>
@@ -187,7 +190,9 @@ const openIn = (of: (name: string) => string): ReadonlyArray<string> => {
     })
 }
 
-/** Lets the first replica of each partition lead again. Gives those that could not. */
+/**
+ * Elects the preferred (first) replica of each partition as its leader. Returns the partitions for which that failed.
+ */
 export const electPreferred = (client: KafkaClient): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
@@ -202,13 +207,13 @@ export const electPreferred = (client: KafkaClient): Effect.Effect<ReadonlyArray
     })
   )
 
-/** For one that will not come back. Refused while it lives or has replicas. */
+/** Unregisters a node that will not return. Fails if the node is up or still has replicas. */
 export const forgetNode = (client: KafkaClient, node: number): Effect.Effect<void, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
       const answer = yield* connection.request(UnregisterBrokerApi, { brokerId: node }, client.timeoutMs)
       if (answer.errorCode === ErrorCode.NONE) return
-      return yield* brokerError(answer.errorCode, `Forgetting node ${node}`, answer.errorMessage)
+      return yield* brokerError(answer.errorCode, `Unregistering node ${node}`, answer.errorMessage)
     })
   )
 
@@ -224,7 +229,9 @@ const refusedOf = (topic: string, partition: number, errorCode: number, message:
   reason: message ?? errorName(errorCode)
 })
 
-/** Gives partitions of a topic these replicas, the first of which is to lead. Null: stops a move. */
+/**
+ * Reassigns partitions of a topic to these replicas; the first is the preferred leader. Null cancels a reassignment.
+ */
 export const reassign = (
   client: KafkaClient,
   topic: string,
@@ -233,7 +240,10 @@ export const reassign = (
 ): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
   reassignAll(client, [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex, replicas })) }])
 
-/** Cancels the moves of these partitions. `cancelled`: those that had a move. The others are no error. */
+/**
+ * Cancels the reassignments of these partitions. `cancelled` lists the partitions that had one; the others are not an
+ * error.
+ */
 export const cancelMoves = (
   client: KafkaClient,
   topic: string,
@@ -246,7 +256,7 @@ export const cancelMoves = (
   }))
 }
 
-/** The refusals of `cancelMoves`. */
+/** Like `cancelMoves`, but returns only the rejections. */
 export const stopMoves = (
   client: KafkaClient,
   topic: string,
@@ -285,24 +295,26 @@ const alterReassignments = (
       const answer = yield* connection.request(AlterPartitionReassignmentsApi, request, client.timeoutMs)
       if (answer.errorCode !== ErrorCode.NONE) {
         const names = topics.map(({ name }) => name)
-        return yield* brokerError(answer.errorCode, `Moving ${names.join(", ")}`, answer.errorMessage)
+        return yield* brokerError(answer.errorCode, `Reassigning partitions of ${names.join(", ")}`, answer.errorMessage)
       }
       return answer.responses.flatMap(({ name, partitions }) => partitions.map((result) => ({ name, ...result })))
     })
   )
 
-/** What a spread of replicas has led to. */
+/** The result of balancing replicas. */
 export interface Spreading {
   readonly moves: ReadonlyArray<PlacedPartition>
   readonly refused: ReadonlyArray<Refused>
 }
 
-/** Of one request: a controller takes them up one by one. */
+/** The maximum number of reassignments per request, because a controller processes them one by one. */
 const MOVES_A_REQUEST = 500
 
 /**
- * Gives every node that lives its share of the replicas, or those of one topic another number of them. Partitions that move already are
- * left alone, and refused where they are on their way to another number. Answered when the cluster has taken it up; the records follow.
+ * Balances the replicas across the nodes that are up or, with `only`, changes the replication factor of one topic.
+ * Partitions that are already being reassigned are skipped, and are reported as rejected if they will end up with a
+ * different replication factor. Returns once the cluster has accepted the reassignments; the records are copied
+ * afterward.
  */
 export const spreadReplicas = (
   client: KafkaClient,
@@ -323,7 +335,7 @@ export const spreadReplicas = (
     return { moves, refused }
   })
 
-/** A refusal, where a move under way ends with another number of replicas than `factor`. */
+/** Returns a rejection if a reassignment in progress will end with a replication factor other than `factor`. */
 const missing = (
   { topic, partition, replicas }: PartitionStatus,
   move: Move | undefined,
@@ -331,7 +343,7 @@ const missing = (
 ): Array<Refused> => {
   const count = replicas.length - (move?.removing.length ?? 0)
   if (move === undefined || count === factor) return []
-  const reason = `It is on its way to ${count} ${count === 1 ? "replica" : "replicas"}: ask again when that move has ended, or cancel it.`
+  const reason = `It is being reassigned to ${count} ${count === 1 ? "replica" : "replicas"}. Try again when that ` + "reassignment has finished, or cancel it."
   return [{ topic, partition, reason }]
 }
 

@@ -1,8 +1,8 @@
 /**
- * The health of a cluster: its metadata, combined with the health report of every node (`core/node/HealthReport`). `cluster status`,
- * `doctor` and the console all show this one result.
+ * The health of a cluster: its metadata, combined with the health report of every node (`core/node/HealthReport`).
+ * `cluster status`, `doctor` and the console all show this result.
  *
- * A broker without such a report, such as Apache Kafka, is judged by the metadata alone.
+ * A broker without such a report, such as Apache Kafka, is assessed from the metadata alone.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { HEALTH_KEY, type HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
@@ -15,7 +15,7 @@ import type { KafkaClient } from "./KafkaClient.ts"
 
 export interface NodeProblem {
   readonly node: number
-  /** One of `PROBLEM_KINDS`, or `down` or `unreachable` for a node that gave no report. */
+  /** A value of `PROBLEM_KINDS`, or `down` or `unreachable` for a node that returned no report. */
   readonly kind: string
   readonly message: string
   readonly topic?: string
@@ -23,22 +23,22 @@ export interface NodeProblem {
 }
 
 export interface PartitionTrouble extends PartitionStatus {
-  /** True for a partition without a leader, too. */
+  /** Whether the partition rejects writes. A partition without a leader does. */
   readonly rejectsWrites: boolean
   readonly behind: ReadonlyArray<number>
 }
 
 export interface ClusterHealth extends ClusterStatus {
-  /** There is a controller, no node has a problem, and every replica has caught up. */
+  /** Whether there is a controller, no node has a problem, and every replica has caught up. */
   readonly healthy: boolean
   readonly problems: ReadonlyArray<NodeProblem>
   readonly trouble: ReadonlyArray<PartitionTrouble>
-  /** Nodes whose report this client may not read: that needs DescribeConfigs on the cluster. */
+  /** Nodes whose report this client is not authorized to read. That requires DescribeConfigs on the cluster. */
   readonly unchecked: ReadonlyArray<number>
 }
 
 const LIVE_NODE_TIMEOUT_MS = 5_000
-/** A fenced node is usually dead. One that lives responds after it has waited a second for newer metadata. */
+/** A fenced node is usually down. If it is up, it responds after waiting one second for newer metadata. */
 const FENCED_NODE_TIMEOUT_MS = 1_500
 const NODES_AT_ONCE = 16
 

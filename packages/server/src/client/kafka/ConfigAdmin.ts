@@ -1,5 +1,5 @@
 /**
- * Configuration from the outside: of topics, brokers and groups, described and changed key by key.
+ * Client calls that describe and incrementally alter the configs of topics, brokers and groups.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -12,13 +12,13 @@ import { brokerError, type ClientError, notRetriable } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
-/** Kafka's numbers of the resources that have configs. */
+/** Kafka's ids of the resource types that have configs. */
 export const RESOURCE_TYPES = { topic: 2, broker: 4, group: 32 } as const
 export type ResourceKind = keyof typeof RESOURCE_TYPES
 
 export interface ConfigResource {
   readonly kind: ResourceKind
-  /** Of a broker its id, or "" for the defaults of all brokers. */
+  /** The topic or group name, the broker id, or "" for the cluster-wide broker defaults. */
   readonly name: string
 }
 
@@ -34,13 +34,13 @@ const DELETE = 1
 const called = ({ kind, name }: ConfigResource): string =>
   kind === "broker" && name === "" ? "The configs of all brokers" : `The configs of ${kind} ${name}`
 
-/** Asks again for what passes; a topic that is not there is no such thing here. */
+/** Returns the error for a config request. A missing topic is final here, so that error is not retriable. */
 const refusal = (code: number, resource: ConfigResource, detail: string | null | undefined): ClientError => {
   const error = brokerError(code, called(resource), detail)
   return code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
 }
 
-/** What a broker is configured with is its own to say and to change. */
+/** Runs a call at the right node: only a broker itself can describe or change its own configs. */
 const where = <A>(
   client: KafkaClient,
   resource: ConfigResource,
@@ -50,7 +50,7 @@ const where = <A>(
     ? client.atBroker(Number(resource.name), call)
     : client.atController(call)
 
-/** Every config of the resource that the broker knows, by name. */
+/** Returns all configs of the resource, sorted by name. */
 export const describeConfigs = (
   client: KafkaClient,
   resource: ConfigResource
@@ -74,7 +74,7 @@ export const describeConfigs = (
     })
   )
 
-/** All changes apply, or none. */
+/** Changes configs atomically. */
 export const alterConfigs = (
   client: KafkaClient,
   resource: ConfigResource,

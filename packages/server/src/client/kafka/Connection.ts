@@ -1,12 +1,13 @@
 /**
- * One connection to one broker: requests are pipelined, answers come back in order, versions are negotiated once.
+ * One connection to one broker. Requests are pipelined, responses arrive in order, and API versions are negotiated
+ * once.
  *
- * Nothing is retried here: a broken connection fails everything that waits on it, and a new one is the caller's decision. A
- * broker that does not answer in time loses its connection, because after that the order of answers is worth nothing.
- * One fiber per connection watches the oldest request; a request costs no timer of its own.
+ * Nothing is retried here: a broken connection fails all pending requests, and the caller decides whether to reconnect.
+ * A request timeout closes the connection, because later responses could no longer be matched by their order. One fiber
+ * per connection watches the oldest request, so a request needs no timer of its own.
  *
- * **Bytes** records inside a decoded answer are views of the frame. Nobody reuses it, so they may be kept; with
- * `reuseFrames` they hold until the next request.
+ * **Bytes** The records in a decoded response are views of its frame. Frames are not reused, so callers may keep the
+ * views. With `reuseFrames`, they are valid only until the next request.
  */
 import { readInt32 } from "@chronik-effect/core/base/Bytes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -35,22 +36,28 @@ export interface ConnectionOptions {
   readonly host: string
   readonly port: number
   readonly clientId: string
-  /** For connecting, and for each answer beyond the time that the request itself asks the broker to wait. */
+  /** The timeout for connecting, and for each response in addition to the wait that the request asks of the broker. */
   readonly timeoutMs: number
-  /** For connecting and for the first answer, where that is to be less than `timeoutMs`. */
+  /** A timeout for connecting and for the first response, if it should be shorter than `timeoutMs`. */
   readonly openMs?: number | undefined
   readonly maxFrameBytes?: number | undefined
-  /** The bytes of an answer hold only until the next request: for one who reads much and keeps nothing. */
+  /**
+   * Whether to reuse response buffers, which are then valid only until the next request. For callers that read a lot
+   * and keep nothing.
+   */
   readonly reuseFrames?: boolean | undefined
-  /** For brokers that want to know who asks. */
+  /** SASL credentials, for brokers that require authentication. */
   readonly login?: ClientLogin | undefined
   readonly tls?: ClientTls | undefined
   readonly connect?: Connect | undefined
 }
 
-/** What happens with the answer to one request. Exactly one of the two is called, once. */
+/** The callbacks for the response to one request. Exactly one of them is called, once. */
 export interface Answer {
-  /** The frame without its length, in place. Called on the socket's callback: it must not throw and should be quick. */
+  /**
+   * Receives the frame in place, without its length prefix. It runs in the socket's callback, so it must not throw and
+   * should be quick.
+   */
   readonly received: (bytes: Uint8Array, start: number, end: number) => void
   readonly failed: (error: ClientError) => void
 }
@@ -68,23 +75,23 @@ export interface VersionBounds {
 const MAX_FRAME_BYTES = 512 * 1024 * 1024
 const SOFTWARE_NAME = "chronik-effect"
 const SOFTWARE_VERSION = "0.1.0"
-/** Sent first to any broker; one that does not know it answers in version 0 with what it knows. */
+/** The ApiVersions version to try first. A broker that does not support it responds in version 0. */
 const API_VERSIONS_FIRST = 3
 
 export class Connection {
   readonly address: string
   readonly clientId: string
-  /** By API key, from ApiVersions; empty until negotiated. */
+  /** The versions that the broker supports, by API key. Empty until they are negotiated. */
   offered: ReadonlyMap<number, VersionBounds> = new Map()
   private readonly timeoutMs: number
   private readonly clock: Clock.Clock
   private readonly pending: Array<Pending | undefined> = []
-  /** Requests answered already at the front of `pending`, so that taking one is not a shift of the whole array. */
+  /** The index of the oldest pending request. It avoids shifting `pending` for every response. */
   private head = 0
   private nextCorrelationId = 1
   private socket: ClientSocket | undefined
   private closedBy: ClientError | undefined
-  /** Completed when a request is sent while none was under way: wakes the watch. */
+  /** Wakes `watch`. It is completed when a request is sent on an idle connection. */
   private busy: Deferred.Deferred<void> = Deferred.makeUnsafe()
 
   constructor(options: ConnectionOptions, clock: Clock.Clock) {
@@ -106,16 +113,16 @@ export class Connection {
     this.socket = socket
   }
 
-  /** The newest version that both sides speak, or a failure that names what is missing. */
+  /** Returns the newest version that both sides support, or an error that says what is missing. */
   versionOf(api: Pick<Api<unknown, unknown>, "key" | "name" | "maxVersion" | "serves">): number | ClientError {
     const bounds = this.offered.get(api.key)
     if (bounds === undefined)
-      return clientError("unsupported", `The broker ${this.address} does not offer ${api.name}.`)
+      return clientError("unsupported", `The broker ${this.address} does not support ${api.name}.`)
     const version = Math.min(bounds.maxVersion, api.maxVersion)
     if (version < bounds.minVersion || !api.serves(version)) {
       return clientError(
         "unsupported",
-        `The broker ${this.address} offers ${api.name} in versions ${bounds.minVersion}-${bounds.maxVersion}, and this client speaks up to ${api.maxVersion}.`
+        `The broker ${this.address} supports ${api.name} versions ${bounds.minVersion}-${bounds.maxVersion}, ` + `but this client supports versions up to ${api.maxVersion}.`
       )
     }
     return version
@@ -127,7 +134,7 @@ export class Connection {
     return id
   }
 
-  /** Sends a frame whose answer is awaited. `waitMs`: how long the broker was asked to wait at most. */
+  /** Sends a request that expects a response. `waitMs` is the longest that the request asks the broker to wait. */
   submit(parts: ReadonlyArray<Uint8Array>, correlationId: number, waitMs: number, answer: Answer): void {
     if (this.closedBy !== undefined) {
       answer.failed(this.closedBy)
@@ -143,13 +150,13 @@ export class Connection {
     this.socket!.write(parts)
   }
 
-  /** Sends a frame that has no answer (acks=0). */
+  /** Sends a request that has no response (acks=0). */
   submitUnanswered(parts: ReadonlyArray<Uint8Array>): ClientError | undefined {
     if (this.closedBy === undefined) this.socket!.write(parts)
     return this.closedBy
   }
 
-  /** Bytes that the broker has not taken yet. */
+  /** Returns the number of bytes that are still buffered in the socket. */
   bufferedBytes(): number {
     return this.socket?.bufferedBytes() ?? 0
   }
@@ -159,7 +166,7 @@ export class Connection {
     const correlationId = readInt32(bytes, start)
     if (entry === undefined || entry.correlationId !== correlationId) {
       this.close(
-        clientError("protocol", `The broker ${this.address} answered a request that was not asked (${correlationId}).`)
+        clientError("protocol", `The broker ${this.address} sent a response with the unexpected correlation id ${correlationId}.`)
       )
       return
     }
@@ -186,7 +193,7 @@ export class Connection {
     Deferred.doneUnsafe(this.busy, Effect.void)
   }
 
-  /** One typed call in the newest common version. */
+  /** Sends a typed request in the newest version that both sides support. */
   request<Req, Res>(api: Api<Req, Res>, value: Partially<Req>, waitMs = 0): Effect.Effect<Res, ClientError> {
     return Effect.suspend(() => {
       const version = this.versionOf(api)
@@ -223,14 +230,14 @@ export class Connection {
       if (!(error instanceof ProtocolError)) throw error
       const failure = clientError(
         "protocol",
-        `The broker ${this.address} answered ${api.name} v${version} with bytes that are no such answer: ${error.message}`
+        `The broker ${this.address} sent a malformed ${api.name} v${version} response: ${error.message}`
       )
       this.close(failure)
       return Effect.fail(failure)
     }
   }
 
-  /** Ends the connection when its oldest request is overdue. Runs for as long as the connection. */
+  /** Closes the connection when its oldest request times out. Runs as long as the connection is open. */
   readonly watch: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
     while (this.isOpen) {
       const oldest = this.pending[this.head]
@@ -262,7 +269,7 @@ export const connect = Effect.fnUntraced(function* (
     } catch (error) {
       if (!(error instanceof RangeError)) throw error
       connection.close(
-        clientError("protocol", `The broker ${connection.address} sent no Kafka frame: ${error.message}.`)
+        clientError("protocol", `The broker ${connection.address} sent an invalid Kafka frame: ${error.message}.`)
       )
     }
   }
@@ -273,7 +280,7 @@ export const connect = Effect.fnUntraced(function* (
     (options.connect ?? connectSocket)({ ...options, timeoutMs: openMs }, { data, closed }).pipe(
       Effect.mapError((error) => clientError(kindOf(error), error.message))
     ),
-    () => Effect.sync(() => closed("it was closed here"))
+    () => Effect.sync(() => closed("the client closed it"))
   )
   connection.attach(socket)
   yield* supervise(
@@ -293,7 +300,7 @@ export const connect = Effect.fnUntraced(function* (
 })
 
 const overdue = ({ address }: Connection): ClientError =>
-  clientError("timeout", `The broker ${address} did not answer in time.`)
+  clientError("timeout", `The broker ${address} did not respond in time.`)
 
 const kindOf = ({ code, isAnswered }: ConnectFailed) =>
   code === "timeout" ? "timeout" : isAnswered ? "certificate" : "connect"
@@ -303,15 +310,15 @@ const negotiate = Effect.fnUntraced(function* (connection: Connection) {
   const first = yield* apiVersions(connection, API_VERSIONS_FIRST, ask)
   const answer = first ?? (yield* apiVersions(connection, 0, {}))
   if (answer === undefined) {
-    return yield* clientError("unsupported", `The broker ${connection.address} answers no version of ApiVersions.`)
+    return yield* clientError("unsupported", `The broker ${connection.address} supports no version of ApiVersions that this client knows.`)
   }
   if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "ApiVersions")
   return new Map(answer.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, { minVersion, maxVersion }]))
 })
 
 /**
- * Undefined when the broker does not know the version. It says so in the form of version 0 whatever was asked, with the
- * error code in the first two bytes of the body: that is looked at before anything is decoded.
+ * Sends ApiVersions, and returns undefined if the broker does not support the version. The broker then responds in
+ * version 0, with the error code in the first two bytes of the body, so those bytes are checked before decoding.
  */
 const apiVersions = (
   connection: Connection,
@@ -331,7 +338,7 @@ const apiVersions = (
         resume(
           Effect.try({
             try: () => decodeResponse(ApiVersionsApi, version, bytes, start, end).value,
-            catch: (error) => clientError("protocol", `${connection.address} is no Kafka broker: ${String(error)}`)
+            catch: (error) => clientError("protocol", `${connection.address} is not a Kafka broker: ${String(error)}`)
           })
         )
       },

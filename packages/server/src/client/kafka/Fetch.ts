@@ -1,9 +1,10 @@
 /**
- * Fetching: whole batches of one partition from an offset on, and the records in them.
+ * Fetches whole batches of one partition from an offset, and reads their records.
  *
- * No fetch session: each request names what it wants. Every batch's CRC is checked before its records are looked at.
+ * It uses no fetch sessions: each request names its partition. Every batch's CRC is verified before its records are
+ * read.
  *
- * **Bytes** what is handed out are views of the answer's frame, which nobody reuses.
+ * **Bytes** The returned bytes are views of the response frame, which is not reused.
  */
 import { EMPTY_BYTES } from "@chronik-effect/core/base/Bytes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -19,21 +20,23 @@ import type { KafkaClient } from "./KafkaClient.ts"
 
 export interface FetchFrom {
   readonly topic: string
-  /** Needed from version 13 on. */
+  /** Required from version 13 on. */
   readonly topicId: string
   readonly partition: number
   readonly offset: number
-  /** Of the whole answer; its first batch comes whole even if it is larger. */
+  /** The size limit of the response. The first batch is returned whole even if it is larger. */
   readonly maxBytes: number
   readonly minBytes: number
   readonly maxWaitMs: number
 }
 
-/** What an answer has of a partition. */
+/** The data of one partition in a Fetch response. */
 export interface FetchedRecords {
-  /** Whole batches, possibly followed by the beginning of one; the first may begin before the asked offset. */
+  /** Whole batches, possibly followed by a partial batch. The first batch may start before the requested offset. */
   readonly records: Uint8Array | null
-  /** Records of these producers, from their first offset to their next marker, are not to be read. */
+  /**
+   * The records of these producers must be skipped, from the first offset to the producer's next transaction marker.
+   */
   readonly abortedTransactions: ReadonlyArray<{ readonly producerId: number; readonly firstOffset: number }> | null
 }
 
@@ -44,10 +47,10 @@ export interface Fetched extends FetchedRecords {
 }
 
 const READ_COMMITTED = 1
-/** No batch that a broker takes decompresses to more. */
+/** No batch that a broker accepts decompresses to more than this. */
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 
-/** One Fetch request for one partition. */
+/** Sends one Fetch request for one partition. */
 export const fetchOnce = (connection: Connection, from: FetchFrom): Effect.Effect<Fetched, ClientError> =>
   Effect.gen(function* () {
     const answer = yield* connection.request(
@@ -80,8 +83,8 @@ export const fetchOnce = (connection: Connection, from: FetchFrom): Effect.Effec
   })
 
 /**
- * Visits the whole batches of an answer and gives back the offset to ask for next. Fails on a broken CRC.
- * Control batches and those of aborted transactions are counted over, not visited.
+ * Visits the whole batches of a response, and returns the next offset to fetch. Fails on a CRC mismatch. Control
+ * batches and batches of aborted transactions are skipped.
  */
 export function visitBatches(
   { records, abortedTransactions }: FetchedRecords,
@@ -94,10 +97,10 @@ export function visitBatches(
   let pos = 0
   while (bytes.length - pos >= RecordBatch.HEADER_BYTES) {
     const size = RecordBatch.sizeInBytes(bytes, pos)
-    if (size < RecordBatch.HEADER_BYTES) return clientError("protocol", `A batch claims to be ${size} bytes long.`)
+    if (size < RecordBatch.HEADER_BYTES) return clientError("protocol", `A batch has the invalid size of ${size} bytes.`)
     if (pos + size > bytes.length) break
     if (!RecordBatch.verifyCrc(bytes, pos)) {
-      return clientError("protocol", `The batch at offset ${RecordBatch.baseOffset(bytes, pos)} has a wrong CRC.`)
+      return clientError("protocol", `The batch at offset ${RecordBatch.baseOffset(bytes, pos)} has an invalid CRC.`)
     }
     const end = RecordBatch.endOffset(bytes, pos)
     if (end > next) {
@@ -112,7 +115,10 @@ export function visitBatches(
   return next
 }
 
-/** Follows the batches of an answer: whose are aborted at this place of the log. */
+/**
+ * Tracks which producers have an aborted transaction at the current position, while iterating over the batches of a
+ * response.
+ */
 class Aborted {
   readonly #producers = new Set<number>()
   readonly #coming: Array<{ readonly producerId: number; readonly firstOffset: number }>
@@ -121,7 +127,7 @@ class Aborted {
     this.#coming = [...transactions].sort((a, b) => b.firstOffset - a.firstOffset)
   }
 
-  /** Also of markers, which are no records. */
+  /** Returns whether to skip the batch: it is aborted, or it is a transaction marker. */
   hides(bytes: Uint8Array, pos: number): boolean {
     const end = RecordBatch.endOffset(bytes, pos)
     while ((this.#coming.at(-1)?.firstOffset ?? end) < end) this.#producers.add(this.#coming.pop()!.producerId)
@@ -132,7 +138,7 @@ class Aborted {
   }
 }
 
-/** A reader over one batch's records, decompressed if need be. */
+/** Returns a reader for the records of one batch, decompressing them if necessary. */
 export function recordsOf(bytes: Uint8Array, pos: number): RecordReader | ClientError {
   const reader = openRecords(bytes, pos, decompress, DECOMPRESSED_BYTES_MAX)
   return reader instanceof CompressionFault
@@ -140,7 +146,7 @@ export function recordsOf(bytes: Uint8Array, pos: number): RecordReader | Client
     : reader
 }
 
-/** Every record in [from, end) of a partition, in order: for tests and small topics. */
+/** Returns every record in [from, end) of a partition, in order. For tests and small topics. */
 export const readPartition = (
   client: KafkaClient,
   topic: string,
@@ -158,7 +164,7 @@ export const readPartition = (
         const { offset, timestamp } = reader
         records.push({ offset, timestamp, key: reader.key(), value: reader.value(), headers: reader.headers() })
       }
-      return reader.malformed ? clientError("protocol", `A batch does not parse: ${reader.problem}.`) : undefined
+      return reader.malformed ? clientError("protocol", `A batch is malformed: ${reader.problem}.`) : undefined
     }
     let offset = from
     while (offset < end) {

@@ -1,9 +1,9 @@
 /**
- * Chunks of a TCP stream in, whole frames out: int32 length, then that many bytes.
+ * Splits a TCP stream into frames. A frame is an int32 length followed by that many bytes.
  *
- * A frame that lies in one chunk is handed out in place; one that spans chunks is put together in memory of its own. The
- * receiver owns the bytes of a frame, but not the rest of the array they lie in: except with `reuse`, where a frame that
- * spans chunks is overwritten by the next such one. That is for readers of large answers that look and forget.
+ * A frame within one chunk is passed on in place. A frame that spans chunks is assembled in its own buffer. The
+ * receiver owns the frame's bytes, but not the rest of the array. The exception is `reuse`: the next frame that spans
+ * chunks then overwrites the buffer, which suits readers that inspect large responses and discard them.
  */
 import { EMPTY_BYTES, readInt32 } from "@chronik-effect/core/base/Bytes.ts"
 
@@ -14,13 +14,13 @@ const LENGTH_BYTES = 4
 export class FrameAssembler {
   private readonly onFrame: OnFrame
   private readonly maxFrameBytes: number
-  /** The frame under way, with its length prefix; empty when there is none whose length is known. */
+  /** The incomplete frame, with its length prefix. Empty if no frame of known length is in progress. */
   private frame: Uint8Array = EMPTY_BYTES
   private filled = 0
-  /** Fewer than 4 bytes: the beginning of a length. */
+  /** An incomplete length prefix, of fewer than 4 bytes. */
   private prefix: Uint8Array = EMPTY_BYTES
 
-  /** Undefined: every frame has memory of its own. */
+  /** The reusable buffer, or undefined if every frame gets its own. */
   private spare: Uint8Array | undefined
 
   constructor(maxFrameBytes: number, onFrame: OnFrame, reuse = false) {
@@ -29,7 +29,7 @@ export class FrameAssembler {
     this.spare = reuse ? EMPTY_BYTES : undefined
   }
 
-  /** Takes a chunk. Throws a RangeError on an impossible length: the stream is then worth nothing. */
+  /** Processes a chunk. Throws a RangeError on an invalid length, after which the stream is unusable. */
   push(chunk: Uint8Array): void {
     let bytes = chunk
     if (this.frame.length > 0) {
@@ -56,7 +56,7 @@ export class FrameAssembler {
     while (bytes.length - at >= LENGTH_BYTES) {
       const length = readInt32(bytes, at)
       if (length < 0 || length > this.maxFrameBytes) {
-        throw new RangeError(`a frame of ${length} bytes was announced, and ${this.maxFrameBytes} is the limit`)
+        throw new RangeError(`the frame size of ${length} bytes is outside the limit of ${this.maxFrameBytes}`)
       }
       const size = LENGTH_BYTES + length
       if (bytes.length - at < size) {

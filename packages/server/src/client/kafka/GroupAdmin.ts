@@ -1,8 +1,8 @@
 /**
- * Groups from the outside: list, describe, delete; their committed offsets, read and set.
+ * Client calls that list, describe and delete groups, and read and set their committed offsets.
  *
- * A group of the consumer protocol (KIP-848) is described by another API than a classic one; both come out as one shape here.
- * Deliberately absent: being a member of a group.
+ * Consumer-protocol groups (KIP-848) and classic groups are described by different APIs; this module returns one shape
+ * for both. It deliberately does not implement group membership.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
@@ -38,7 +38,7 @@ export interface DescribedGroup {
   readonly groupId: string
   readonly type: "classic" | "consumer"
   readonly state: string
-  /** Classic: the protocol that the members chose. Consumer: the assignor of the broker. */
+  /** For a classic group, the protocol that the members chose. For a consumer group, the broker's assignor. */
   readonly assignor: string
   readonly members: ReadonlyArray<GroupMember>
 }
@@ -48,24 +48,24 @@ export interface CommittedOffset extends TopicPartition {
   readonly metadata: string
 }
 
-/** Versions that name topics; the later ones need topic ids. */
+/** The last version that identifies topics by name. Later versions need topic ids. */
 const BY_NAME_MAX = 9
 const MANY_GROUPS_FROM = 8
 const CONSUMER_PROTOCOL = "consumer"
 
-/** All groups of the cluster, by id. */
+/** Returns all groups of the cluster, sorted by id. */
 export const listGroups = (client: KafkaClient): Effect.Effect<ReadonlyArray<GroupListing>, ClientError> =>
   client
     .atEach((connection) =>
       Effect.gen(function* () {
         const answer = yield* connection.request(ListGroupsApi, {})
-        if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "Listing the groups")
+        if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "Listing groups")
         return answer.groups
       })
     )
     .pipe(Effect.map((answers) => answers.flat().sort((a, b) => (a.groupId < b.groupId ? -1 : 1))))
 
-/** A group that nobody knows is the error GROUP_ID_NOT_FOUND. */
+/** Describes a group. Fails with GROUP_ID_NOT_FOUND if it does not exist. */
 export const describeGroup = (client: KafkaClient, groupId: string): Effect.Effect<DescribedGroup, ClientError> =>
   client.atCoordinator(groupId, (connection) =>
     Effect.gen(function* () {
@@ -75,7 +75,7 @@ export const describeGroup = (client: KafkaClient, groupId: string): Effect.Effe
     })
   )
 
-/** undefined: there is no such group under the consumer protocol. */
+/** Returns undefined if there is no consumer-protocol group with this id. */
 const describeConsumer = Effect.fnUntraced(function* (
   connection: Connection,
   groupId: string
@@ -108,7 +108,7 @@ const describeClassic = Effect.fnUntraced(function* (
 ): Effect.fn.Return<DescribedGroup, ClientError> {
   const answer = yield* connection.request(DescribeGroupsApi, { groups: [groupId] })
   const group = answer.groups[0]
-  // Before version 6 a group that is not there is answered as a dead one.
+  // Before version 6, a group that does not exist is reported as Dead.
   const code =
     group?.groupState === "Dead" && group.errorCode === ErrorCode.NONE
       ? ErrorCode.GROUP_ID_NOT_FOUND
@@ -132,7 +132,7 @@ const describeClassic = Effect.fnUntraced(function* (
 const refused = (code: number, groupId: string, detail: string | null | undefined): ClientError =>
   brokerError(code, `Group ${groupId}`, detail)
 
-/** The bytes are the clients' own: what does not read as an assignment is shown as none. */
+/** Decodes an assignment. Clients choose these bytes, so an undecodable assignment counts as empty. */
 const assignmentOf = (bytes: Uint8Array): ReadonlyArray<TopicPartition> => {
   if (bytes.length === 0) return []
   try {
@@ -144,7 +144,7 @@ const assignmentOf = (bytes: Uint8Array): ReadonlyArray<TopicPartition> => {
   }
 }
 
-/** Everything that the group has committed, by topic and partition. */
+/** Returns all committed offsets of the group, sorted by topic and partition. */
 export const groupOffsets = (
   client: KafkaClient,
   groupId: string
@@ -164,7 +164,7 @@ export const groupOffsets = (
       for (const { name, partitions } of group.topics) {
         for (const { partitionIndex, committedOffset, metadata, errorCode } of partitions) {
           if (errorCode !== ErrorCode.NONE)
-            return yield* brokerError(errorCode, `The offset of ${name}-${partitionIndex}`)
+            return yield* brokerError(errorCode, `Fetching the committed offset of ${name}-${partitionIndex}`)
           if (committedOffset < 0) continue
           offsets.push({ topic: name, partition: partitionIndex, offset: committedOffset, metadata: metadata ?? "" })
         }
@@ -173,7 +173,7 @@ export const groupOffsets = (
     })
   )
 
-/** Commits offsets as an operator does: the broker takes them only while the group has no members. */
+/** Commits offsets from outside the group. The broker accepts them only while the group has no members. */
 export const setGroupOffsets = (
   client: KafkaClient,
   groupId: string,

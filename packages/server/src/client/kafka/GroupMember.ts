@@ -1,8 +1,10 @@
 /**
- * Membership in a consumer group by the protocol of KIP-848: the broker assigns, this member says what it owns and follows.
+ * Membership in a consumer group with the KIP-848 protocol: the broker assigns partitions, and this member reports what
+ * it owns.
  *
- * `beat` is one heartbeat and its consequences; its caller decides when. Partitions that must be given up are named first, so
- * that what was read of them can be committed before the broker gives them to somebody else. It deliberately reads no records.
+ * `beat` sends one heartbeat and applies the response; the caller decides when. Revoked partitions are reported to the
+ * caller first, so that it can commit their offsets before the broker reassigns them. This class deliberately reads no
+ * records.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
@@ -13,13 +15,13 @@ import type { KafkaClient } from "./KafkaClient.ts"
 
 const LEAVE_EPOCH = -1
 const REBALANCE_TIMEOUT_MS = 45_000
-/** After these the member begins again with nothing. */
+/** The errors after which the member rejoins with no assignment. */
 const FORGOTTEN: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH])
 
 export interface Beat {
   /** Partitions of the topic that this member may read now. */
   readonly assigned: ReadonlySet<number>
-  /** The broker wants to hear from this member again within this time. */
+  /** The time until the broker expects the next heartbeat. */
   readonly nextMs: number
 }
 
@@ -39,7 +41,7 @@ export class GroupMember {
     this.#topic = topic
   }
 
-  /** `giveUp` runs before the broker is told that partitions are free. */
+  /** Sends one heartbeat. `giveUp` runs before the broker is told that revoked partitions are free. */
   beat(
     giveUp: (partitions: ReadonlySet<number>) => Effect.Effect<void, ClientError>
   ): Effect.Effect<Beat, ClientError> {
@@ -64,7 +66,7 @@ export class GroupMember {
       const lost = new Set([...this.#owned].filter((partition) => !assigned.has(partition)))
       if (lost.size > 0) yield* giveUp(lost)
       this.#owned = assigned
-      // At once: others wait for what was given up.
+      // Send the next heartbeat at once, because other members are waiting for the revoked partitions.
       return { assigned, nextMs: lost.size > 0 ? 0 : nextMs }
     })
   }
@@ -109,7 +111,7 @@ export class GroupMember {
     )
   }
 
-  /** So that others need not wait until the session ends. */
+  /** Leaves the group, so that other members need not wait for the session timeout. */
   readonly leave: Effect.Effect<void, ClientError> = Effect.suspend(() =>
     this.#epoch === 0 ? Effect.void : Effect.asVoid(this.#heartbeat(LEAVE_EPOCH))
   )

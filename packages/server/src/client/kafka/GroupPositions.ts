@@ -1,5 +1,5 @@
 /**
- * Where a group stands in its partitions, and where a reset would put it.
+ * Computes a group's offsets and lag per partition, and the target offsets of a reset.
  */
 import * as Effect from "effect/Effect"
 import * as Admin from "./Admin.ts"
@@ -13,7 +13,7 @@ import {
 } from "./GroupAdmin.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
-/** Partitions that are asked about at once. */
+/** The number of partitions that are queried concurrently. */
 const CONCURRENCY = 16
 
 export interface Position extends TopicPartition {
@@ -28,7 +28,7 @@ export interface GroupPositions {
   readonly positions: ReadonlyArray<Position>
 }
 
-/** What it has committed and what its members are assigned, beside where the logs end. */
+/** Returns the committed offset, the assigned member and the end offset of each of the group's partitions. */
 export const groupPositions = (client: KafkaClient, groupId: string): Effect.Effect<GroupPositions, ClientError> =>
   Effect.gen(function* () {
     const group = yield* describeGroup(client, groupId)
@@ -75,7 +75,10 @@ export type ResetTarget =
   | { readonly _tag: "Shift"; readonly by: number }
   | { readonly _tag: "Time"; readonly timestampMs: number }
 
-/** Never outside the log. `from`: what is committed now. A time after the last record means the end. */
+/**
+ * Returns the target offset, clamped to the log. `from` is the current committed offset. A time after the last record
+ * selects the end.
+ */
 const targetOffset = (
   client: KafkaClient,
   topic: string,
@@ -108,13 +111,13 @@ export interface Reset extends TopicPartition {
   readonly offset: number
 }
 
-/** A topic, and which of its partitions; none: all. */
+/** A topic and its partitions to reset. An empty list means all partitions. */
 export interface ResetScope {
   readonly name: string
   readonly partitions: ReadonlyArray<number>
 }
 
-/** Nothing is changed yet. Without topics: those that the group has committed. */
+/** Plans a reset without changing anything. Without topics, it covers all partitions with a committed offset. */
 export const planReset = (
   client: KafkaClient,
   groupId: string,

@@ -1,9 +1,10 @@
 /**
- * A small Kafka client: it finds a cluster's brokers and leaders, keeps one connection to each, and asks again where a
- * moved leader or a lost connection says so. It works with any Kafka-compatible cluster.
+ * A small Kafka client for any Kafka-compatible cluster. It discovers brokers and leaders, keeps one connection to each
+ * broker, and retries after a leader change or a lost connection.
  *
- * Who needs a connection of its own (a benchmark's worker, a consumer that waits) opens one with `dedicated`. Deliberately
- * absent: membership in consumer groups, transactions; metadata is asked for, never refreshed by a timer.
+ * A caller that needs its own connection, such as a benchmark worker or a long-polling consumer, opens one with
+ * `dedicated`. The client deliberately has no group membership and no transactions. It fetches metadata on demand,
+ * never on a timer.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -19,22 +20,25 @@ import type { ClientLogin } from "./ClientLogin.ts"
 import { type Connection, type ConnectionOptions, connect } from "./Connection.ts"
 
 export interface KafkaClientOptions {
-  /** `host:port`, several with commas; a missing port is 9092. */
+  /** A comma-separated list of `host:port`. The default port is 9092. */
   readonly bootstrap: string
   readonly clientId?: string | undefined
-  /** For connecting, for each answer, and for all attempts of a call that is asked again. */
+  /** The timeout for connecting, for each response, and for all attempts of a retried call together. */
   readonly timeoutMs?: number | undefined
-  /** Waits for a broker that is not there yet, as a script needs it that has just started one. */
+  /** Whether to wait for a broker that is not up yet, for example in a script that has just started it. */
   readonly patient?: boolean | undefined
-  /** Where any broker will do, one that says nothing for so long is left for the last. Absent: each has `timeoutMs`. */
+  /**
+   * If any broker will do, a broker that does not respond within this time is tried last. Default: each broker gets
+   * `timeoutMs`.
+   */
   readonly passOverMs?: number | undefined
-  /** Where a broker is reached from here, for who knows better than what the cluster tells its clients. */
+  /** Maps a broker's advertised address to the address to connect to, for callers that know a better route. */
   readonly reach?: ((broker: BrokerAddress) => BrokerAddress) | undefined
   readonly login?: ClientLogin | undefined
   readonly tls?: ClientTls | undefined
-  /** Other ways than the network's. */
+  /** Replaces the TCP transport. */
   readonly connect?: Connect | undefined
-  /** Told once, when a call has been tried in vain for a second, with what stands in its way. */
+  /** Called once, with the current error, when a call has been retried for a second. */
   readonly onWaiting?: ((error: ClientError) => void) | undefined
 }
 
@@ -57,7 +61,7 @@ const RETRY_FIRST_MS = 20
 const RETRY_MS_MAX = 500
 const SILENT_MS_MAX = 1_000
 
-/** Splits `a:1,b,[::1]:3`. Undefined when a part is no address. */
+/** Parses a list such as `a:1,b,[::1]:3`. Returns undefined if a part is not an address. */
 export function parseBootstrap(text: string): ReadonlyArray<{ host: string; port: number }> | undefined {
   const addresses: Array<{ host: string; port: number }> = []
   for (const part of text.split(",").map((piece) => piece.trim())) {
@@ -70,7 +74,7 @@ export function parseBootstrap(text: string): ReadonlyArray<{ host: string; port
   return addresses.length === 0 ? undefined : addresses
 }
 
-/** Asks again after errors that time or new metadata heals, with a growing pause, until `timeoutMs` has passed. */
+/** Retries after retriable errors, with exponential backoff, until `timeoutMs` has passed. */
 export const retrying = <A, R>(
   timeoutMs: number,
   attempt: (tries: number) => Effect.Effect<A, ClientError, R>,
@@ -100,22 +104,31 @@ export class KafkaClient {
   private readonly bootstrap: ReadonlyArray<{ host: string; port: number }>
   private readonly patient: boolean
   private readonly passOverMs: number | undefined
-  /** Addresses that were passed over, until they answer: a frozen process takes connections, a dead machine refuses none. */
+  /**
+   * Addresses that timed out. They are tried last until they respond, because a frozen process or a dead host does not
+   * refuse connections.
+   */
   private readonly silent = new Set<string>()
-  /** Addresses of brokers that named no controller. They are cut off from the cluster, so other brokers are asked first. */
+  /**
+   * Addresses of brokers that reported no controller. They are disconnected from the cluster, so other brokers are
+   * tried first.
+   */
   private readonly cutOff = new Set<string>()
-  /** The address at which this client connects to a broker. */
+  /** Returns the address at which this client connects to a broker. */
   readonly reach: (broker: BrokerAddress) => BrokerAddress
   private readonly onWaiting: ((error: ClientError) => void) | undefined
   private readonly how: Pick<ConnectionOptions, "login" | "tls" | "connect">
   private readonly scope: Scope.Scope
-  /** One at a time, so that concurrent callers share one new connection. */
+  /** Serializes connecting, so that concurrent callers share one new connection. */
   private readonly connecting = Semaphore.makeUnsafe(1)
   private readonly connections = new Map<string, Connection>()
   private brokers = new Map<number, BrokerAddress>()
   private controllerId = -1
   private told = false
-  /** Grows with each attempt that failed: a broker that is cut off from the others answers, and knows nothing new. */
+  /**
+   * Counts failed attempts, to rotate through the brokers: a partitioned broker still responds, but with stale
+   * metadata.
+   */
   private failures = 0
   private readonly topics = new Map<string, TopicMetadata>()
 
@@ -148,8 +161,8 @@ export class KafkaClient {
   }
 
   /**
-   * A shared connection to a broker that the cluster has named. One that cannot be reached although another address answers is
-   * the commonest mistake of a first day: the sentence says so.
+   * Returns a shared connection to a broker's advertised address. An unreachable advertised address is the most common
+   * setup mistake, so the error explains it.
    */
   private named(broker: BrokerAddress): Effect.Effect<Connection, ClientError> {
     return Effect.mapError(this.shared(broker), (error) =>
@@ -160,12 +173,12 @@ export class KafkaClient {
         ? error
         : clientError(
             "advertised",
-            `The cluster answers, but tells clients to connect to ${broker.host}:${broker.port}, where this machine reaches nobody (${error.message.replace(/\.$/, "")}). That broker is down, or has to be started with --advertised-addr and an address that its clients reach.`
+            `The cluster advertises ${broker.host}:${broker.port}, but this host cannot connect to it ` + `(${error.message.replace(/\.$/, "")}). Either that broker is down, or it must be started with an ` + "--advertised-addr that its clients can reach."
           )
     )
   }
 
-  /** A connection of the caller's own, closed with the caller's scope. */
+  /** Opens a dedicated connection, which is closed with the caller's scope. */
   dedicated(
     address: { readonly host: string; readonly port: number },
     options: Pick<ConnectionOptions, "reuseFrames" | "openMs"> = {}
@@ -204,8 +217,8 @@ export class KafkaClient {
   }
 
   /**
-   * A connection to whichever broker answers: known ones first, then the bootstrap list; after a failure another one than before. The
-   * failure is final when no broker has ever answered.
+   * A connection to any broker that responds. It tries known brokers first, then the bootstrap list, and starts at a
+   * different broker after each failure. The error is not retriable if no broker has ever responded.
    */
   readonly any: Effect.Effect<Connection, ClientError> = Effect.gen({ self: this }, function* () {
     let last = clientError("connect", "There is no broker to connect to.")
@@ -226,11 +239,14 @@ export class KafkaClient {
       if (attempt._tag === "Success") return attempt.success
       last = attempt.failure
     }
-    // Never connected at all: a wrong address, which does not get better by asking again.
+    // If the client has never connected, the address is probably wrong, and retrying does not help.
     return yield* this.connections.size === 0 && !this.patient ? notRetriable(last) : last
   })
 
-  /** Asks for topics by name (null = all) and remembers what is answered. Errors of single topics are in the answer. */
+  /**
+   * Fetches and caches the metadata of the named topics, or of all topics for null. Per-topic errors are in the
+   * response.
+   */
   metadata(
     names: ReadonlyArray<string> | null,
     allowAutoTopicCreation = false
@@ -260,7 +276,7 @@ export class KafkaClient {
     }
   }
 
-  /** One topic's metadata, from memory unless `fresh`. Its partitions may be without a leader. */
+  /** Returns one topic's metadata, from the cache unless `fresh`. Its partitions may have no leader. */
   placement(name: string, fresh = false): Effect.Effect<TopicMetadata, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const known = this.topics.get(name)
@@ -273,7 +289,7 @@ export class KafkaClient {
     })
   }
 
-  /** The same for who needs all of the topic: a partition without a leader is a retriable error. */
+  /** Like `placement`, but a partition without a leader is a retriable error. */
   topic(name: string, fresh = false): Effect.Effect<TopicMetadata, ClientError> {
     return Effect.flatMap(this.placement(name, fresh), (topic) => {
       const leaderless = topic.partitions.find((partition) => partition.leaderId < 0)
@@ -283,7 +299,7 @@ export class KafkaClient {
     })
   }
 
-  /** Where a partition's leader listens. */
+  /** Returns the address of a partition's leader. */
   leaderAddress(name: string, partition: number, fresh = false): Effect.Effect<BrokerAddress, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const topic = yield* this.placement(name, fresh)
@@ -296,7 +312,7 @@ export class KafkaClient {
     })
   }
 
-  /** Runs a call at a partition's leader; after a retriable error it runs again with fresh metadata. */
+  /** Runs a call at a partition's leader. After a retriable error, it retries with fresh metadata. */
   atLeader<A>(
     name: string,
     partition: number,
@@ -310,7 +326,7 @@ export class KafkaClient {
     )
   }
 
-  /** Runs a call at the controller, or at any broker where the cluster names none. */
+  /** Runs a call at the controller, or at any broker if the cluster reports no controller. */
   atController<A>(call: (connection: Connection) => Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> {
     return this.retry(() =>
       Effect.gen({ self: this }, function* () {
@@ -322,7 +338,10 @@ export class KafkaClient {
     )
   }
 
-  /** Runs a call at the coordinator of a group, or of a transactional id; after a retriable error it is looked for again. */
+  /**
+   * Runs a call at the coordinator of a group or a transactional id. After a retriable error, it looks up the
+   * coordinator again.
+   */
   atCoordinator<A>(
     key: string,
     call: (connection: Connection) => Effect.Effect<A, ClientError>,
@@ -337,7 +356,7 @@ export class KafkaClient {
     )
   }
 
-  /** Runs a call at one broker by its id. */
+  /** Runs a call at the broker with this id. */
   atBroker<A>(
     nodeId: number,
     call: (connection: Connection) => Effect.Effect<A, ClientError>
@@ -348,14 +367,14 @@ export class KafkaClient {
         const broker = this.brokers.get(nodeId)
         if (broker === undefined) {
           const known = [...this.brokers.keys()].sort((a, b) => a - b).join(", ")
-          return yield* clientError("unsupported", `The cluster has no broker ${nodeId}; it has ${known}.`)
+          return yield* clientError("unsupported", `The cluster has no broker ${nodeId}. Its brokers are ${known}.`)
         }
         return yield* Effect.flatMap(this.named(broker), call)
       })
     )
   }
 
-  /** Runs a call at each broker of the cluster, one after the other. */
+  /** Runs a call at each broker of the cluster, sequentially. */
   atEach<A>(
     call: (connection: Connection) => Effect.Effect<A, ClientError>
   ): Effect.Effect<ReadonlyArray<A>, ClientError> {
@@ -377,10 +396,13 @@ const noLeader = (topic: string, { partitionIndex, replicaNodes }: PartitionMeta
   brokerError(
     ErrorCode.LEADER_NOT_AVAILABLE,
     `Partition ${partitionIndex} of ${topic}`,
-    `none of its replicas (on ${replicaNodes.join(", ")}) leads; "cluster status" shows which nodes are gone`
+    `none of its replicas (on ${replicaNodes.join(", ")}) is the leader; "cluster status" shows which nodes ` + "are down"
   )
 
-/** The broker that coordinates a group. The request of versions 0 to 3 has one key, the later ones a list. */
+/**
+ * Finds the coordinator of a group or a transactional id. Versions 0 to 3 of the request have one key, later versions a
+ * list.
+ */
 const findCoordinator = Effect.fnUntraced(function* (
   connection: Connection,
   key: string,
@@ -395,12 +417,12 @@ const findCoordinator = Effect.fnUntraced(function* (
   const found = many ? answer.coordinators[0] : answer
   const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
   if (found === undefined || code !== ErrorCode.NONE) {
-    return yield* brokerError(code, `The coordinator of ${of} ${key}`, found?.errorMessage)
+    return yield* brokerError(code, `Finding the coordinator of ${of} ${key}`, found?.errorMessage)
   }
   return found
 })
 
-/** A client whose connections close with the scope. Nothing is connected before the first call. */
+/** Creates a client whose connections close with the scope. It connects on the first call. */
 export const makeKafkaClient = Effect.fnUntraced(function* (
   options: KafkaClientOptions
 ): Effect.fn.Return<KafkaClient, ClientError, Scope.Scope> {
@@ -408,7 +430,7 @@ export const makeKafkaClient = Effect.fnUntraced(function* (
   if (bootstrap === undefined) {
     return yield* clientError(
       "connect",
-      `"${options.bootstrap}" is no list of brokers: write host:port, several with commas.`
+      `"${options.bootstrap}" is not a list of brokers. Use host:port, with commas between brokers.`
     )
   }
   const scope = yield* Effect.acquireRelease(Scope.make(), (owned) => Scope.close(owned, Exit.void))

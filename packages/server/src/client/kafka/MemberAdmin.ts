@@ -1,8 +1,8 @@
 /**
- * Who belongs to a cluster of chronik-effect, who votes on its metadata, and who leads that.
+ * Client calls for the membership of a chronik-effect cluster, its metadata quorum and its controller.
  *
- * Only the first of these is a matter of our own: it travels as a config of the broker, `cluster.standing`, which any node takes. The
- * leader of the metadata is chosen as that of a partition is, by what its replicas are to be: `__cluster_metadata`, partition 0.
+ * Only membership is specific to chronik-effect. It is set through the broker config `cluster.standing`, which any node
+ * accepts. The controller is transferred like a partition's leader, by reassigning partition 0 of `__cluster_metadata`.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
@@ -18,7 +18,7 @@ const METADATA_TOPIC = "__cluster_metadata"
 
 export type WantedStanding = "member" | "voter" | "observer" | "leaving"
 
-/** Answered when the metadata says it; what follows from it takes its time. */
+/** Sets a node's desired membership. Returns once it is in the metadata; the change itself takes effect later. */
 export const setStanding = (
   client: KafkaClient,
   node: number,
@@ -43,14 +43,17 @@ const topicsOf = (partitions: ClusterStatus["partitions"]): string => {
   return `${topics.slice(0, NAMED_MAX).join(", ")}${more}`
 }
 
-/** A sentence where a node that is leaving has replicas that nobody can copy. */
+/** Returns an error message if a leaving node has replicas without a leader to copy from. */
 export const leavingProblem = ({ partitions }: ClusterStatus, node: number): string | undefined => {
   const stuck = partitions.filter(({ leader, replicas }) => leader < 0 && replicas.includes(node))
   if (stuck.length === 0) return undefined
-  return `Node ${node} cannot leave yet: partitions of ${topicsOf(stuck)} have no leader to copy from. Start the nodes that have them. If their disks are lost, elect a surviving replica with unclean.leader.election.enable=true. If no replica survives, run "cluster reset-partition ${stuck[0]!.topic} --partition ${stuck[0]!.partition}". Both lose records.`
+  return `Node ${node} cannot leave yet: partitions of ${topicsOf(stuck)} have no leader to copy from. Start the ` + "nodes that hold them. If their disks are lost, elect a surviving replica with " + `unclean.leader.election.enable=true. If no replica survives, run "cluster reset-partition ` + `${stuck[0]!.topic} --partition ${stuck[0]!.partition}". Both lose records.`
 }
 
-/** A sentence where topics would go on with fewer replicas without the node. `anyway`: how one says that they may. */
+/**
+ * Returns an error message if removing the node would leave topics with fewer replicas. `anyway` names the option that
+ * allows that.
+ */
 export const removalProblem = (
   { nodes, partitions }: ClusterStatus,
   node: number,
@@ -59,23 +62,23 @@ export const removalProblem = (
   const left = nodes.filter((one) => one.node !== node && one.alive).length
   const narrow = partitions.filter(({ replicas }) => replicas.includes(node) && replicas.length > left)
   if (narrow.length === 0) return undefined
-  return `Without node ${node} there are too few nodes for all replicas of ${topicsOf(narrow)}. Add a node first, or let them go on with a replica less: ${anyway}.`
+  return `Without node ${node} there are too few nodes for all replicas of ${topicsOf(narrow)}. Add a node first, or ` + `accept one replica fewer with ${anyway}.`
 }
 
-/** A sentence where these nodes cannot give a topic so many replicas. */
+/** Returns an error message if the cluster cannot give a topic this replication factor. */
 export const factorProblem = ({ nodes }: ClusterStatus, topic: string, factor: number): string | undefined => {
   if (factor < 1) return `${topic} cannot have ${factor} replicas: it needs at least one.`
   const live = nodes.filter(({ alive }) => alive).length
   if (factor <= live) return undefined
-  return `${topic} cannot have ${factor} replicas: the cluster has ${live} ${live === 1 ? "node" : "nodes"} that live. Add one first.`
+  return `${topic} cannot have ${factor} replicas: only ${live} ${live === 1 ? "node is" : "nodes are"} up. Add a ` + "node first."
 }
 
-/** Lets a voter lead the metadata: it is the controller then. Answered when it has been asked to. */
+/** Asks a voter to become the controller. Returns once the transfer has been requested. */
 export const leadMetadata = (client: KafkaClient, node: number): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
   reassign(client, METADATA_TOPIC, [0], [node])
 
 export interface Quorum {
-  /** -1: nobody, for now. */
+  /** The controller's node id, or -1 if there is currently no controller. */
   readonly leader: number
   readonly voters: ReadonlyArray<number>
   readonly observers: ReadonlyArray<number>

@@ -1,9 +1,9 @@
 /**
- * Producing: batches to partitions, with or without a producer id.
+ * Produces batches to partitions, with or without a producer id.
  *
- * `ProduceLane` is the fast half: it lays a finished batch into a Produce request on one connection, and is what the
- * benchmark drives. `makeProducer` is the comfortable half: it builds the batch, finds the leader, numbers the batches of an
- * idempotent producer and sends them again with the same number when the answer is lost.
+ * `ProduceLane` is the low-level API that the benchmark uses: it sends a finished batch in a Produce request on one
+ * connection. `makeProducer` is the high-level API: it builds the batch, finds the leader, assigns sequence numbers for
+ * an idempotent producer, and retries with the same sequence number if the response is lost.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
@@ -26,7 +26,7 @@ export interface ProducerIdentity {
   readonly producerEpoch: number
 }
 
-/** What the broker said about one batch. With acks=0 it says nothing: `baseOffset` is -1. */
+/** The broker's response for one batch. With acks=0 there is no response, and `baseOffset` is -1. */
 export interface Appended {
   readonly partition: number
   readonly baseOffset: number
@@ -35,14 +35,14 @@ export interface Appended {
 
 export interface ProduceTarget {
   readonly topic: string
-  /** Needed from version 13 on. */
+  /** Required from version 13 on. */
   readonly topicId: string
   readonly partition: number
 }
 
 const NOT_SAID: Omit<Appended, "partition"> = { baseOffset: -1, logAppendTimeMs: -1 }
 
-/** Sends batches to one partition over one connection, any number in flight. */
+/** Sends batches to one partition over one connection, with any number of requests in flight. */
 export class ProduceLane {
   readonly connection: Connection
   readonly target: ProduceTarget
@@ -58,7 +58,10 @@ export class ProduceLane {
     this.version = version
   }
 
-  /** Sends one batch; exactly one of the callbacks is called (for acks=0 at once, before the broker has seen it). */
+  /**
+   * Sends one batch, and calls exactly one of the callbacks. With acks=0 it calls back at once, before the broker has
+   * seen the batch.
+   */
   send(batch: Uint8Array, appended: (answer: Appended) => void, failed: (error: ClientError) => void): void {
     const { connection, target } = this
     const correlationId = connection.takeCorrelationId()
@@ -89,7 +92,7 @@ export class ProduceLane {
     })
   }
 
-  /** The same as an Effect. */
+  /** Like `send`, but as an Effect. */
   produce(batch: Uint8Array): Effect.Effect<Appended, ClientError> {
     return Effect.callback((resume) => {
       this.send(
@@ -106,10 +109,10 @@ export class ProduceLane {
     try {
       answer = decodeResponse(ProduceApi, this.version, bytes, start, end).value
     } catch (error) {
-      return clientError("protocol", `The answer to Produce cannot be read: ${String(error)}`)
+      return clientError("protocol", `Cannot decode the Produce response: ${String(error)}`)
     }
     const entry = answer.responses[0]?.partitionResponses[0]
-    if (entry === undefined) return clientError("protocol", `The answer to Produce names no partition of ${topic}.`)
+    if (entry === undefined) return clientError("protocol", `The Produce response contains no partition of ${topic}.`)
     if (entry.errorCode !== ErrorCode.NONE) {
       return brokerError(entry.errorCode, `Producing to ${topic}-${partition}`, entry.errorMessage)
     }
@@ -117,7 +120,7 @@ export class ProduceLane {
   }
 }
 
-/** A lane on this connection, in the newest version that both sides speak. */
+/** Creates a lane on this connection, with the newest version that both sides support. */
 export const produceLane = (
   connection: Connection,
   target: ProduceTarget,
@@ -131,7 +134,7 @@ export const produceLane = (
       : Effect.fail(version)
   })
 
-/** A fresh producer id without a transaction. */
+/** Requests a new, non-transactional producer id. */
 export const initProducerId = (client: KafkaClient): Effect.Effect<ProducerIdentity, ClientError> =>
   client.atAny((connection) =>
     Effect.gen(function* () {
@@ -145,10 +148,10 @@ export const initProducerId = (client: KafkaClient): Effect.Effect<ProducerIdent
   )
 
 export interface ProducerOptions {
-  /** Default -1: all in-sync replicas. */
+  /** Default: -1 (all in-sync replicas). */
   readonly acks?: Acks | undefined
   readonly codec?: Codec | undefined
-  /** A producer id and sequences, so that a batch that is sent twice is stored once. Implies acks=-1. */
+  /** Whether to use a producer id and sequence numbers, so that a retried batch is stored once. Implies acks=-1. */
   readonly idempotent?: boolean | undefined
 }
 
@@ -163,7 +166,7 @@ export interface Producer {
 }
 
 interface PartitionState {
-  /** One batch at a time, so that a batch that is sent again cannot overtake. */
+  /** Allows one batch at a time, so that a retry cannot reorder batches. */
   readonly turn: Semaphore.Semaphore
   nextSequence: number
 }
@@ -195,7 +198,7 @@ export const makeProducer = Effect.fnUntraced(function* (
           const { topicId } = yield* client.placement(topic)
           const lane = yield* produceLane(connection, { topic, topicId, partition }, acks, client.timeoutMs)
           const appended = yield* lane.produce(batch)
-          // Only now: a batch without an answer is sent again under the same number.
+          // Advance only after the response: an unacknowledged batch is retried with the same sequence number.
           state.nextSequence = incrementSequence(state.nextSequence, records.length)
           return appended
         })

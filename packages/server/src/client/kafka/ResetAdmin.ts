@@ -7,15 +7,15 @@ import { brokerError, type ClientError } from "./ClientError.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
 export interface ResetOutcome {
-  /** False: the cluster rejected the request. */
+  /** Whether the cluster accepted the request. */
   readonly accepted: boolean
-  /** What is lost, or why the request was rejected. */
+  /** A description of the data that is lost, or the reason for the rejection. */
   readonly message: string
 }
 
 const UNSUPPORTED = "This broker cannot reset a partition. Upgrade all nodes to the current chronik-effect."
 
-/** Without `execute` nothing changes. */
+/** Resets a partition. Without `execute`, it only describes the result. */
 export const resetPartition = (
   client: KafkaClient,
   topic: string,

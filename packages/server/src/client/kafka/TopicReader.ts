@@ -1,8 +1,9 @@
 /**
- * Reads a topic from all its leaders at once: each round asks every leader for the partitions that it has, and waits where nothing
- * is there yet.
+ * Reads a topic from all of its leaders concurrently. Each round sends one fetch to every leader, and long-polls if
+ * there are no records yet.
  *
- * **Bounds** a round brings at most `BYTES_MAX` from each leader, and nothing is fetched before the last round was taken.
+ * **Bounds** A round returns at most `BYTES_MAX` per leader, and nothing is fetched until the caller starts the next
+ * round.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
@@ -17,10 +18,10 @@ import type { KafkaClient } from "./KafkaClient.ts"
 export type StartAt =
   | { readonly _tag: "Time"; readonly timestampMs: number }
   | { readonly _tag: "Offset"; readonly offset: number }
-  /** So many records before the end. */
+  /** A number of records before the end. */
   | { readonly _tag: "Last"; readonly count: number }
 
-/** Within what the partition has. */
+/** Returns the offset to start at, clamped to the partition's log. */
 export const firstOffset = (
   client: KafkaClient,
   topic: string,
@@ -42,7 +43,10 @@ export interface FoundRecord extends ReadRecord {
 
 const BYTES_MAX = 1024 * 1024
 const READ_COMMITTED = 1
-/** Of a round, with one leader and with several: a quiet one keeps what the others have for so long. */
+/**
+ * The long-poll time of a round with one leader, and with several. An idle leader delays the other leaders' records by
+ * this long.
+ */
 const WAIT_ALONE_MS = 500
 const WAIT_MS = 100
 
@@ -67,7 +71,7 @@ export class TopicReader {
     this.positions = positions
   }
 
-  /** What comes next of all `partitions`; nothing, when nothing came for a while. */
+  /** Fetches the next records of all `partitions`. The result is empty if none arrived within the long-poll time. */
   round(partitions: ReadonlyArray<number>): Effect.Effect<ReadonlyArray<FoundRecord>, ClientError> {
     return Effect.gen({ self: this }, function* (this: TopicReader) {
       const { topicId, partitions: known } = yield* this.#client.placement(this.#topic, this.#stale)
@@ -117,7 +121,7 @@ export class TopicReader {
       for (const partition of answer.responses[0]?.partitions ?? []) {
         const { partitionIndex, errorCode, records } = partition
         if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
-          // Retention was faster than this reader: it goes on with what is left.
+          // Retention has overtaken this reader, so it continues at the log start offset.
           const first = yield* Admin.listOffset(this.#client, this.#topic, partitionIndex, Admin.EARLIEST)
           this.positions.set(partitionIndex, first)
         } else if (MOVED.has(errorCode)) this.#stale = true
@@ -149,7 +153,7 @@ export class TopicReader {
           headers: reader.headers()
         })
       }
-      return reader.malformed ? clientError("protocol", `A batch does not parse: ${reader.problem}.`) : undefined
+      return reader.malformed ? clientError("protocol", `A batch is malformed: ${reader.problem}.`) : undefined
     })
     if (typeof next !== "number") return next
     this.positions.set(partition, next)

@@ -1,6 +1,5 @@
 /**
- * What operators ask about transactions: which there are, what one has touched, and whether some partition waits for an end that nobody
- * will bring.
+ * Client calls that list and describe transactions, and find and abort hanging ones.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_WriteTxnMarkers.ts"
@@ -30,7 +29,7 @@ export interface OpenTransaction {
   readonly producer: DescribeProducersResponse["topics"][number]["partitions"][number]["activeProducers"][number]
 }
 
-/** Of all coordinators; with `producerIds` only those of these producers. */
+/** Lists the transactions of all coordinators, optionally only for `producerIds`. */
 export const listTransactions = (
   client: KafkaClient,
   producerIds: ReadonlyArray<number> = []
@@ -42,7 +41,7 @@ export const listTransactions = (
         ({ errorCode, transactionStates }) =>
           errorCode === ErrorCode.NONE
             ? Effect.succeed(transactionStates)
-            : Effect.fail(brokerError(errorCode, "The list of transactions"))
+            : Effect.fail(brokerError(errorCode, "Listing transactions"))
       )
     ),
     (parts) => parts.flat().sort((a, b) => (a.transactionalId < b.transactionalId ? -1 : 1))
@@ -61,14 +60,14 @@ export const describeTransaction = (
           const [found] = transactionStates
           const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
           return found === undefined || code !== ErrorCode.NONE
-            ? Effect.fail(brokerError(code, `The transaction of ${transactionalId}`))
+            ? Effect.fail(brokerError(code, `Describing transaction ${transactionalId}`))
             : Effect.succeed(found)
         }
       ),
     "transaction"
   )
 
-/** The open transactions of one partition. */
+/** Returns the open transactions of one partition. */
 export const openTransactions = (
   client: KafkaClient,
   topic: string,
@@ -81,7 +80,7 @@ export const openTransactions = (
         const found = topics[0]?.partitions[0]
         const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
         if (found === undefined || code !== ErrorCode.NONE) {
-          return Effect.fail(brokerError(code, `The producers of ${topic}-${partition}`, found?.errorMessage))
+          return Effect.fail(brokerError(code, `Describing the producers of ${topic}-${partition}`, found?.errorMessage))
         }
         return Effect.succeed(
           found.activeProducers
@@ -92,7 +91,10 @@ export const openTransactions = (
     )
   )
 
-/** Those of `open` that no coordinator will ever end: it knows nothing of the producer, or not of this partition. */
+/**
+ * Returns the transactions in `open` that no coordinator will complete, because the coordinator does not know the
+ * producer or the partition.
+ */
 export const hangingAmong = Effect.fnUntraced(function* (client: KafkaClient, open: ReadonlyArray<OpenTransaction>) {
   if (open.length === 0) return []
   const known = new Map<number, DescribedTransaction>()
@@ -109,7 +111,7 @@ export const hangingAmong = Effect.fnUntraced(function* (client: KafkaClient, op
   })
 })
 
-/** Those of all partitions that hang, and whose producer has written nothing there for so long. */
+/** Returns the hanging transactions of all partitions whose producer has not written there for `olderThanMs`. */
 export const findHanging = Effect.fnUntraced(function* (client: KafkaClient, olderThanMs: number) {
   const beforeMs = (yield* Clock.currentTimeMillis) - olderThanMs
   const old: Array<OpenTransaction> = []
@@ -122,7 +124,7 @@ export const findHanging = Effect.fnUntraced(function* (client: KafkaClient, old
   return yield* hangingAmong(client, old)
 })
 
-/** Ends it in this partition as if its coordinator had aborted it. */
+/** Aborts a transaction in this partition, as its coordinator would. */
 export const abortTransaction = (
   client: KafkaClient,
   { topic, partition, producer }: OpenTransaction
@@ -144,7 +146,7 @@ export const abortTransaction = (
         const code = markers[0]?.topics[0]?.partitions[0]?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
         return code === ErrorCode.NONE
           ? Effect.void
-          : Effect.fail(brokerError(code, `The end of the transaction in ${topic}-${partition}`))
+          : Effect.fail(brokerError(code, `Aborting the transaction in ${topic}-${partition}`))
       }
     )
   )

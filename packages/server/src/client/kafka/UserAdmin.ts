@@ -1,4 +1,4 @@
-/** Users of a cluster and their passwords, of which only what SCRAM derives from them leaves this process. */
+/** Client calls that manage SCRAM users. Passwords never leave this process; only the salted SCRAM credentials do. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
 import { DescribeUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/50_DescribeUserScramCredentials.ts"
@@ -25,16 +25,16 @@ export interface KnownUser {
 
 export const DEFAULT_ITERATIONS = SCRAM_ITERATIONS_DEFAULT
 
-/** Why no user should be called so, as a sentence. */
+/** Returns an error message if the user name is invalid. */
 export const nameProblem = (name: string): string | undefined =>
   name.trim() !== name || /[\p{Cc}\p{Cf}]/u.test(name) || name === ""
-    ? `"${name}" is no name for a user: it has blanks around it, or characters that cannot be seen.`
+    ? `"${name}" is not a valid user name: it is empty, has leading or trailing spaces, or contains invisible ` + "characters."
     : undefined
 
 const nameOf = (number: number): string =>
   [...SCRAM_MECHANISMS].find(([, mechanism]) => mechanism === number)?.[0] ?? String(number)
 
-/** All of them, by name. */
+/** Returns all users, sorted by name. */
 export const listUsers = (client: KafkaClient): Effect.Effect<ReadonlyArray<KnownUser>, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
@@ -50,7 +50,7 @@ export const listUsers = (client: KafkaClient): Effect.Effect<ReadonlyArray<Know
     })
   )
 
-/** Gives a user this password, for both forms of SCRAM and for PLAIN. */
+/** Sets a user's password for both SCRAM mechanisms and for PLAIN. */
 export const setPassword = (
   client: KafkaClient,
   name: string,
@@ -75,7 +75,7 @@ export const removeUser = (client: KafkaClient, { name, credentials }: KnownUser
   Effect.forEach(
     credentials,
     ({ mechanism }) =>
-      alter(client, `Removing ${name}`, {
+      alter(client, `Removing user ${name}`, {
         deletions: [{ name, mechanism: SCRAM_MECHANISMS.get(mechanism) ?? 0 }],
         upsertions: []
       }),
@@ -86,13 +86,13 @@ export const removeNamed = (client: KafkaClient, name: string): Effect.Effect<vo
   Effect.flatMap(listUsers(client), (users) => {
     const user = users.find((one) => one.name === name)
     return user === undefined
-      ? Effect.fail(brokerError(ErrorCode.RESOURCE_NOT_FOUND, `Removing ${name}`, "there is no such user"))
+      ? Effect.fail(brokerError(ErrorCode.RESOURCE_NOT_FOUND, `Removing user ${name}`, "there is no such user"))
       : removeUser(client, user)
   })
 
 type Changes = Partially<AlterUserScramCredentialsRequest>
 
-/** Kafka takes one credential of a user in a request. */
+/** Sends one change. Kafka accepts only one credential per user in a request. */
 const alter = (client: KafkaClient, what: string, changes: Changes): Effect.Effect<void, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
