@@ -7,7 +7,7 @@ FROM node:26-slim
 COPY --from=build /tmp/chronik-effect-*.tgz /tmp/
 RUN npm install --global --prefix /usr/local --offline --no-audit --no-fund /tmp/chronik-effect-*.tgz \
   && rm /tmp/chronik-effect-*.tgz
-# The data directories of Kafka's images. A new volume takes its owner from the directory that it is mounted on.
+# The data directories of Kafka's images. A new volume inherits its owner from its mount point.
 RUN mkdir -p /var/lib/kafka/data /bitnami/kafka && chown 1000:1000 /var/lib/kafka/data /bitnami/kafka
 # Numeric, so that Kubernetes can verify runAsNonRoot.
 USER 1000:1000

@@ -1,6 +1,6 @@
 # Three nodes: docker compose -f deploy/compose.cluster.yaml up
 # Other containers connect to kafka-1:29092, programs on the host to localhost:19092.
-# For development: clients do not authenticate, and neither do the nodes on port 9093, which is not published.
+# For development only: neither clients nor nodes authenticate. The nodes' port, 9093, is not published.
 x-cluster: &cluster
   KAFKA_PROCESS_ROLES: broker,controller
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093

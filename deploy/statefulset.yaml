@@ -1,5 +1,5 @@
 # Three nodes; clients in the Kubernetes cluster connect to kafka:9092. Needs Kubernetes 1.28 or later, for the pod index label.
-# Push the image to your registry, name it below, and create the two secrets:
+# Push the image to your registry, set its name below, and create the two secrets:
 #   kubectl create secret generic kafka --from-literal=cluster="$(openssl rand -base64 32)" --from-literal=admin="$(openssl rand -base64 32)"
 apiVersion: v1
 kind: Service

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Load them with `rule_files`; thresholds are where somebody should look, not where data is lost.
+# Alert rules for Prometheus. Load them with `rule_files`. The thresholds mark when to investigate, not when data is lost.
 groups:
   - name: chronik-effect
     rules:
@@ -7,28 +7,28 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} partitions have no leader: nobody can write to them or read them"
+          summary: "{{ $value }} partitions have no leader and cannot be read or written"
           description: Too few of their replicas are up. Start the nodes that are down.
       - alert: ChronikPartitionsFailed
         expr: chronik_partitions_offline > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} partitions of {{ $labels.instance }} failed and take nothing"
-          description: The node's log says why. The others go on; a restart of the node opens them again.
+          summary: "{{ $value }} partitions on {{ $labels.instance }} have failed and reject all requests"
+          description: The node's log has the cause. Other partitions are not affected. Restart the node to reopen the failed ones.
       - alert: ChronikProduceRefused
         expr: chronik_partitions_under_min_isr > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} partitions led by {{ $labels.instance }} refuse acks=all"
-          description: Fewer replicas are in sync than min.insync.replicas asks for.
+          summary: "{{ $value }} partitions led by {{ $labels.instance }} reject acks=all"
+          description: Fewer replicas are in sync than min.insync.replicas requires.
       - alert: ChronikPartitionsRejectWrites
         expr: chronik_partitions_rejecting_writes > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} partitions led by {{ $labels.instance }} reject writes"
-          description: The leader is sick, or too few replicas are in sync. `chronik-effect cluster status` gives the reason.
+          description: The leader is unhealthy, or too few replicas are in sync. `chronik-effect cluster status` gives the reason.
       - alert: ChronikNodeProblem
         expr: chronik_node_problems > 0
         for: 1m
@@ -40,29 +40,29 @@ groups:
         expr: chronik_wal_full == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has no room for its log and refuses what is produced"
-          description: Make room on the disk; the node goes on by itself.
+          summary: "The write-ahead log of {{ $labels.instance }} is full, and produce requests are rejected"
+          description: Free some disk space. The node then recovers automatically.
       - alert: ChronikNoMetadataLeader
         expr: chronik_metadata_has_leader == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} knows no leader of the metadata log"
-          description: Topics cannot be changed and no new leaders are named until a majority of the nodes is connected.
+          summary: "{{ $labels.instance }} has no controller (no leader of the metadata log)"
+          description: Topics cannot be changed and no leaders are elected until a majority of the nodes is connected.
       - alert: ChronikNodeFenced
         expr: max(chronik_nodes_fenced) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} nodes are silent"
-          description: Their partitions are led by others. One more failure may stop some of them.
+          summary: "{{ $value }} nodes are down"
+          description: Other nodes now lead their partitions. One more failure may make some partitions unavailable.
       - alert: ChronikUnderReplicated
         expr: chronik_partitions_under_replicated > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} partitions led by {{ $labels.instance }} have a replica that is behind"
-          description: chronik_replica_lag_records says which node is behind, and by how much.
+          summary: "{{ $value }} partitions led by {{ $labels.instance }} are under-replicated"
+          description: chronik_replica_lag_records shows which node is lagging, and by how much.
       - alert: ChronikDiskSoonFull
         expr: >-
           predict_linear(chronik_disk_free_bytes[6h], 24 * 3600) < 0
@@ -70,32 +70,32 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full within a day if it goes on like this"
-          description: Shorten retention.ms or retention.bytes of the largest topics, or add space.
+          summary: "The disk of {{ $labels.instance }} will be full within a day at the current rate"
+          description: Lower retention.ms or retention.bytes of the largest topics, or add space.
       - alert: ChronikDiskSlow
         expr: histogram_quantile(0.99, rate(chronik_wal_sync_seconds_bucket[5m])) > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "One sync in a hundred of {{ $labels.instance }} takes more than a quarter of a second"
-          description: Each produce waits for a sync. Look for other programs that write to the same disk.
+          summary: "The p99 fsync latency of {{ $labels.instance }} is above 250 ms"
+          description: Every produce request waits for an fsync. Look for other programs that write to the same disk.
       - alert: ChronikEventLoopBlocked
         expr: histogram_quantile(0.99, rate(chronik_event_loop_delay_seconds_bucket[5m])) > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The event loop of {{ $labels.instance }} often stands still for more than 100 ms"
-          description: The processor is too busy, or the memory too small (chronik_garbage_collection_seconds).
+          summary: "The p99 event loop delay of {{ $labels.instance }} is above 100 ms"
+          description: The CPU is overloaded, or memory is short (see chronik_garbage_collection_seconds).
       - alert: ChronikFibersRestart
         expr: sum by (instance, part) (increase(chronik_fiber_restarts_total[15m])) > 5
         labels: { severity: warning }
         annotations:
-          summary: "Fibers of {{ $labels.part }} on {{ $labels.instance }} die and are started again"
-          description: This is a defect. The node's log has the causes; please report them.
+          summary: "Fibers of {{ $labels.part }} on {{ $labels.instance }} keep failing and restarting"
+          description: This is a bug. The node's log has the causes; please report them.
       - alert: ChronikGroupFallsBehind
         expr: chronik_group_lag_records > 10000 and deriv(chronik_group_lag_records[30m]) > 0
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.group }} is {{ $value }} records behind on {{ $labels.topic }}, and falls further"
+          summary: "The lag of {{ $labels.group }} on {{ $labels.topic }} is {{ $value }} records and growing"
           description: Its consumers are slower than the producers. Add consumers, up to the number of partitions.

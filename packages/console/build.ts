@@ -1,15 +1,15 @@
 /**
- * Builds the console: a page, its program and its style, as texts that the admin port serves.
+ * Builds the console's page, script and stylesheet as texts that the admin port serves.
  *
- * Of the contract only types are used, so that nothing of the broker is in it. The build fails when a browser would have to load more
- * than the limit.
+ * The console imports only types from the admin API, so the bundle contains no broker code. The build fails if the
+ * gzipped bundle exceeds the size limit.
  */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { gzipSync } from "node:zlib"
 import { rolldown } from "rolldown"
 
-/** By the path that a browser asks for. */
+/** The file contents, by URL path. */
 export type ConsoleFiles = Readonly<Record<string, string>>
 
 const ROOT = import.meta.dirname
@@ -20,7 +20,7 @@ const read = (path: string): string => readFileSync(join(ROOT, path), "utf8")
 
 export interface BuiltConsole {
   readonly files: ConsoleFiles
-  /** All that is in the program, for the notices of its licences. */
+  /** All modules in the bundle, for the license notices. */
   readonly moduleIds: ReadonlyArray<string>
 }
 
@@ -33,7 +33,7 @@ export async function buildConsole(): Promise<BuiltConsole> {
   })
   const { output } = await build.generate({ format: "esm", minify: true, comments: false })
   await build.close()
-  if (output.length !== 1) throw new Error("The console must be one program.")
+  if (output.length !== 1) throw new Error("The console must build to a single script.")
   const files = {
     "/": read("index.html"),
     "/console/console.js": output[0].code,
@@ -42,7 +42,7 @@ export async function buildConsole(): Promise<BuiltConsole> {
   }
   const packedBytes = gzipSync(Object.values(files).join("")).length
   if (packedBytes > PACKED_BYTES_MAX) {
-    throw new Error(`The console has ${packedBytes} bytes after gzip, and ${PACKED_BYTES_MAX} is the limit.`)
+    throw new Error(`The console is ${packedBytes} bytes after gzip, which exceeds the limit of ${PACKED_BYTES_MAX}.`)
   }
   return { files, moduleIds: output[0].moduleIds }
 }

@@ -1,4 +1,4 @@
-/** The frame of the console: where one can go, which node answers, and the page itself. */
+/** The console's layout: the navigation, the id of the connected node, and the current page. */
 import { useMemo, useState } from "preact/hooks"
 import type { Success } from "./api/Calls.ts"
 import { useCall } from "./api/Hooks.ts"
@@ -25,12 +25,12 @@ const PAGES = [
 ] as const
 
 const KEYS = [
-  ["1 – 6", "the pages, in their order"],
+  ["1 – 6", "go to a page"],
   ["/", "search"],
   ["j  k", "next and previous row; Enter opens it"],
-  ["Ctrl Enter", "sends a dialog"],
-  ["Esc", "closes it, or leaves a field"],
-  ["?", "shows this"]
+  ["Ctrl Enter", "submit a dialog"],
+  ["Esc", "close a dialog, or leave a field"],
+  ["?", "show this help"]
 ] as const
 
 function Page({ place }: { readonly place: Place }) {
@@ -74,16 +74,16 @@ function Frame({ page: current, status, help, onHelp }: FrameProps) {
       <footer>
         {status !== undefined && (
           <p>
-            node {status.node} answers
+            connected to node {status.node}
             <br />
             <small>{status.version}</small>
           </p>
         )}
-        <button type="button" class="quiet" onClick={turn} title="Light, dark, or as the system has it">
+        <button type="button" class="quiet" onClick={turn} title="Light, dark, or the system setting">
           theme: {theme}
         </button>
         <button type="button" class="quiet" onClick={onHelp} aria-expanded={help}>
-          keys
+          shortcuts
         </button>
       </footer>
     </nav>

@@ -1,7 +1,7 @@
 /**
- * The whole console without a mouse: digits for the pages, `/` for the search, `j` and `k` through rows, which are links.
+ * Keyboard shortcuts: digits select pages, `/` focuses the search, and `j` and `k` move through rows, which are links.
  *
- * Nobody's typing is disturbed: in a field, in a dialog, or with a modifier, keys mean what they always do.
+ * Shortcuts never interfere with typing: they are disabled in a field, in a dialog, and while a modifier key is held.
  */
 import { useEffect } from "preact/hooks"
 
@@ -28,7 +28,7 @@ export function useKeys(keys: Readonly<Record<string, () => void>>): void {
 
 export const focusSearch = (): void => document.querySelector<HTMLInputElement>("input[type=search]")?.focus()
 
-/** To the next or the last row from the one that has the focus. */
+/** Moves the focus to the next or previous row. */
 export function moveRow(step: 1 | -1): void {
   const rows = [...document.querySelectorAll<HTMLElement>("[data-row]")]
   const now = rows.indexOf(document.activeElement as HTMLElement)

@@ -1,4 +1,7 @@
-/** Where in the console somebody is: the part of the address behind `#`. Every place can be linked to, and "back" works. */
+/**
+ * The console's router. The route is the part of the URL after `#`, so every view can be linked to and the back button
+ * works.
+ */
 import { useEffect, useState } from "preact/hooks"
 
 export type Place = ReadonlyArray<string>

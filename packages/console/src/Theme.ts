@@ -1,4 +1,4 @@
-/** Light, dark, or as the system has it; remembered by the browser. */
+/** The color theme: light, dark, or the system setting. The browser remembers the choice. */
 const NAMES = ["auto", "light", "dark"] as const
 export type Theme = (typeof NAMES)[number]
 

@@ -1,4 +1,4 @@
-/** Numbers, sizes and times as people read them. */
+/** Formats numbers, sizes and times for display. */
 
 const WHOLE = new Intl.NumberFormat("en")
 const SHORT = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 })
@@ -30,9 +30,9 @@ export function span(ms: number): string {
 
 const two = (value: number): string => String(value).padStart(2, "0")
 
-/** With the date where it is not today's. */
+/** Formats a time of day, with the date unless it is today. */
 export function clock(atMs: number, withMs = false): string {
-  if (atMs < 0) return "no time"
+  if (atMs < 0) return "no timestamp"
   const at = new Date(atMs)
   const time = `${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`
   const day =

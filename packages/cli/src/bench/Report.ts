@@ -64,7 +64,7 @@ const verdict = ({ findings, unread }: ModeResult): string =>
   unread !== undefined
     ? "UNREAD"
     : findings === undefined
-      ? "answers"
+      ? "responses"
       : findings.ok
         ? `${whole(findings.read)} ok`
         : "FAILED"

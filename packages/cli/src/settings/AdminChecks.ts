@@ -1,4 +1,4 @@
-/** The settings of the admin port, put together. */
+/** Combines and validates the settings of the admin port. */
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import type { AdminSetting, NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { DEFAULT_ADMIN } from "@chronik-effect/server/config/NodeDefaults.ts"
@@ -9,14 +9,14 @@ import type { Draft } from "./Setting.ts"
 
 type AdminDraft = Pick<Draft, "adminHost" | "adminPort" | "adminKeyFile">
 
-/** Undefined when nobody said anything: the node then has its default. */
+/** Returns undefined if no admin setting is given, so that the node uses its default. */
 export function adminOf(draft: AdminDraft, readKey: (path: string) => string): AdminSetting | "off" | undefined {
   const { adminHost: host = DEFAULT_ADMIN.host, adminPort, adminKeyFile } = draft
   if (adminPort === "off") return adminPort
   if (draft.adminHost === undefined && adminPort === undefined && adminKeyFile === undefined) return undefined
   if (!LOOPBACK.test(host) && adminKeyFile === undefined) {
     throw usage(
-      `Whoever reaches the admin port can change the broker, and ${host} can be reached from other machines: protect it with --admin-key-file, or leave out --admin-host.`
+      `The admin port can change the broker, and other hosts can reach ${host}. Protect the port with ` + "--admin-key-file, or omit --admin-host."
     )
   }
   const port = adminPort ?? DEFAULT_ADMIN.port
@@ -24,7 +24,10 @@ export function adminOf(draft: AdminDraft, readKey: (path: string) => string): A
   return { host, port, exactly: adminPort !== undefined, ...key }
 }
 
-/** Kafka's files often give 9094 to a listener. The default admin port then takes a free port instead of racing for that one. */
+/**
+ * Moves the default admin port to a free port if a listener uses its number. Kafka configurations often give 9094 to a
+ * listener.
+ */
 export function adminBesideListeners(values: NodeConfigValues): Pick<NodeConfigValues, "admin"> {
   const { admin = DEFAULT_ADMIN } = values
   if (admin === "off" || admin.exactly) return {}
@@ -33,11 +36,11 @@ export function adminBesideListeners(values: NodeConfigValues): Pick<NodeConfigV
   return isTaken ? { admin: { ...admin, port: 0 } } : {}
 }
 
-/** It travels in a header. */
+/** Validates the admin key, which must be usable in an HTTP header. */
 export function keyOf(text: string, path: string): Uint8Array {
   const key = text.trim()
   if (!/^[\x21-\x7e]+$/.test(key)) {
-    throw usage(`The admin key in ${path} must be one line of letters, digits and signs without blanks.`)
+    throw usage(`The admin key in ${path} must be one line of printable ASCII characters without spaces.`)
   }
   return new TextEncoder().encode(key)
 }

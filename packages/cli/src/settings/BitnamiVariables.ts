@@ -1,7 +1,8 @@
 /**
- * The variables for users and certificates of Bitnami's Kafka image, as the properties that its start script writes.
+ * Translates the user and certificate variables of Bitnami's Kafka image into the properties that its start script
+ * would write.
  *
- * One deliberate difference: the image's default password, "bitnami", is never set.
+ * There is one deliberate difference: the image's default password, "bitnami", is never set.
  */
 import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
@@ -17,13 +18,13 @@ const OWN_VARIABLE =
   /^KAFKA_(CFG_.+|INITIAL_CONTROLLERS|CLIENT_(USERS|PASSWORDS)(_FILE)?|TLS_(TYPE|(.+_)?CLIENT_AUTH))$/
 const MECHANISMS = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"
 
-/** Whether only Bitnami's image reads this variable. */
+/** Returns whether only Bitnami's image reads this variable. */
 export const isBitnamiVariable = (name: string): boolean => OWN_VARIABLE.test(name)
 
 export const isBitnami = (env: Env): boolean =>
   Object.keys(env).some((name) => isBitnamiVariable(name) && given(env, name) !== undefined)
 
-/** Where the image looks for a configuration file, in its order. */
+/** Returns the paths at which the image looks for a configuration file, in search order. */
 export const bitnamiPaths = (variables: ImageVariables, file: string): ReadonlyArray<string> =>
   [variables.take("KAFKA_MOUNTED_CONF_DIR") ?? "/bitnami/kafka/config", "/opt/bitnami/kafka/config"].map(
     (directory) => `${directory}/${file}`
@@ -70,7 +71,7 @@ function* saslProperties(variables: ImageVariables, own: Properties): Generator<
     if (node === undefined && users.length === 0) continue
     const enabled = own.get(isController ? "sasl.mechanism.controller.protocol" : "sasl.enabled.mechanisms")
     for (const mechanism of (enabled?.value ?? MECHANISMS).toLowerCase().match(/plain|scram-sha-\d+/g) ?? []) {
-      // A mounted JAAS file replaces the users of PLAIN; those of SCRAM are created in any case.
+      // A mounted JAAS file replaces the PLAIN users. SCRAM users are created in any case.
       if (file !== undefined && mechanism === "plain") continue
       const key = listenerKey(name, "sasl.jaas.config", mechanism)
       const variable = isController ? "KAFKA_CONTROLLER_PASSWORD" : "KAFKA_CLIENT_USERS"
@@ -79,7 +80,7 @@ function* saslProperties(variables: ImageVariables, own: Properties): Generator<
   }
 }
 
-/** `KAFKA_TLS_CLIENT_AUTH` and `KAFKA_TLS_<LISTENER>_CLIENT_AUTH`. */
+/** Translates `KAFKA_TLS_CLIENT_AUTH` and `KAFKA_TLS_<LISTENER>_CLIENT_AUTH`. */
 function* clientAuthProperties(variables: ImageVariables): Generator<KafkaProperty> {
   for (const variable of [...variables.unused]) {
     const match = /^KAFKA_TLS_(?:(.+)_)?CLIENT_AUTH$/.exec(variable)
@@ -94,7 +95,7 @@ function* tlsProperties(variables: ImageVariables, own: Properties): Generator<K
   const type = variables.take("KAFKA_TLS_TYPE")?.toUpperCase() ?? "JKS"
   const password = variables.takeOrRead("KAFKA_CERTIFICATE_PASSWORD")
   const trustStore = variables.take("KAFKA_TLS_TRUSTSTORE_FILE")
-  if (type !== "JKS" && type !== "PEM") throw usage(`The variable KAFKA_TLS_TYPE is "${type}", but it is JKS or PEM.`)
+  if (type !== "JKS" && type !== "PEM") throw usage(`The variable KAFKA_TLS_TYPE must be JKS or PEM, but is "${type}".`)
   yield propertyOf("KAFKA_TLS_CLIENT_AUTH", "ssl.client.auth", "required")
   const find = (file: string) => {
     const paths = bitnamiPaths(variables, `certs/kafka.${file}`)
@@ -118,16 +119,19 @@ function* tlsProperties(variables: ImageVariables, own: Properties): Generator<K
   }
 }
 
-/** Defaults for the properties in `own`, which the operator set directly. */
+/**
+ * Returns the image's defaults for properties that are not in `own`, which holds the properties that the operator set
+ * directly.
+ */
 export function bitnamiProperties(variables: ImageVariables, own: Properties): ReadonlyArray<KafkaProperty> {
   const plaintext = listenersIn(own).find(({ protocol }) => protocol === "PLAINTEXT")
   if (plaintext !== undefined && /^(no|false)$/i.test(variables.take("ALLOW_PLAINTEXT_LISTENER") ?? "")) {
     throw usage(
-      `ALLOW_PLAINTEXT_LISTENER forbids the listener ${plaintext.name}: protect the listener, or set it to yes.`
+      `ALLOW_PLAINTEXT_LISTENER forbids the plaintext listener ${plaintext.name}. Secure the listener, or set ` + "the variable to yes."
     )
   }
   const controllers = variables.take("KAFKA_INITIAL_CONTROLLERS")
-  // Each entry ends with a directory id, which a node chooses itself here.
+  // Each entry ends with a directory id. It is dropped, because a node generates its own.
   const voters = controllers?.replace(/(:\d+):[\w-]+\s*(?=,|$)/g, "$1")
   return [
     ...(voters === undefined ? [] : [propertyOf("KAFKA_INITIAL_CONTROLLERS", "controller.quorum.voters", voters)]),

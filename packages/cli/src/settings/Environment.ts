@@ -1,26 +1,30 @@
-/** What the settings are read from: flags, environment variables and files. */
+/** The inputs from which settings are read: flags, environment variables and files. */
 import { usage } from "../CliFailure.ts"
 import { fileText } from "./FileText.ts"
 
 export type Env = Readonly<Record<string, string | undefined>>
 
 export interface SourceInput {
-  /** By flag name, as the command line gave them; `set` holds the `name=value` pairs and `config` the file. */
+  /** The command-line values by flag name. `set` holds the `name=value` pairs, and `config` the path of the file. */
   readonly flags: ReadonlyMap<string, ReadonlyArray<string>>
   readonly env: Env
-  /** The file as it was saved, or its text; or an error of node:fs. */
+  /** Returns a file's bytes or text. Throws the errors of node:fs. */
   readonly readFile: (path: string) => Uint8Array | string
 }
 
-/** An empty variable counts as unset: compose files and CI systems set one for each value that was not given. */
+/**
+ * Returns a variable's value. An empty variable counts as unset, because Compose files and CI systems set one for each
+ * missing value.
+ */
 export const given = (env: Env, name: string): string | undefined => {
   const text = env[name]
   return text === undefined || text.trim() === "" ? undefined : text
 }
 
 /**
- * The variables that Kubernetes makes for each Service of the namespace, such as `KAFKA_PORT=tcp://10.0.0.1:9092` for one that is
- * called "kafka". A variable of such a name that the container sets itself holds no such address, and counts.
+ * Returns the variables that Kubernetes injects for each Service in the namespace, such as
+ * `KAFKA_PORT=tcp://10.0.0.1:9092` for a Service named "kafka". If the container sets `KAFKA_PORT` itself, the value is
+ * not such a URL, and the variable is not included.
  */
 export function injectedNames(env: Env): ReadonlySet<string> {
   const injected = new Set<string>()
@@ -38,8 +42,8 @@ export function injectedNames(env: Env): ReadonlySet<string> {
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  ENOENT: "there is no such file",
-  EACCES: "reading it is not permitted",
+  ENOENT: "no such file",
+  EACCES: "permission denied",
   EISDIR: "it is a directory"
 }
 
@@ -49,12 +53,12 @@ export function readFile(path: string, input: SourceInput, what = "configuration
     content = input.readFile(path)
   } catch (error) {
     const why = REASONS[(error as NodeJS.ErrnoException).code ?? ""] ?? String(error)
-    throw usage(`The ${what} file ${path} cannot be read: ${why}.`)
+    throw usage(`Cannot read the ${what} file ${path}: ${why}.`)
   }
   return typeof content === "string" ? content : fileText(content, path)
 }
 
-/** A file that exists but cannot be read counts, so that reading it reports the reason. */
+/** Returns whether a file exists. An unreadable file counts as existing, so that reading it reports the reason. */
 export function exists(path: string, input: SourceInput): boolean {
   try {
     input.readFile(path)

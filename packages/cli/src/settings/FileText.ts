@@ -1,6 +1,6 @@
 /**
- * The text of a file that a person saved: UTF-8 with or without a mark, or UTF-16 with one. Anything else is refused by name
- * instead of being turned into other characters.
+ * Decodes a text file: UTF-8 with or without a byte-order mark, or UTF-16 with one. Any other encoding is rejected with
+ * an error instead of being decoded into the wrong characters.
  */
 import { usage } from "../CliFailure.ts"
 
@@ -12,12 +12,12 @@ export function fileText(bytes: Uint8Array, path: string): string {
     const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes)
     if (!text.includes("\0")) return text
   } catch {
-    throw usage(`The file ${path} is not UTF-8 (line ${lineOfFault(bytes)}): save it as UTF-8.`)
+    throw usage(`The file ${path} is not valid UTF-8 (line ${lineOfFault(bytes)}). Save it as UTF-8.`)
   }
-  throw usage(`The file ${path} holds zero bytes, as UTF-16 without a byte-order mark does: save it as UTF-8.`)
+  throw usage(`The file ${path} contains NUL bytes, so it may be UTF-16 without a byte-order mark. Save it as UTF-8.`)
 }
 
-/** The first line that does not decode. */
+/** Returns the number of the first line that cannot be decoded. */
 function lineOfFault(bytes: Uint8Array): number {
   const decoder = new TextDecoder("utf-8", { fatal: true })
   for (let line = 1, from = 0; ; line++) {

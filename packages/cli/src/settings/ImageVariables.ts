@@ -1,12 +1,15 @@
-/** The environment of a Kafka image while it is translated into properties. It remembers which variables have been used. */
+/**
+ * The environment variables of a Kafka image during their translation into properties. It tracks which variables have
+ * been used.
+ */
 import { given, injectedNames, readFile, type SourceInput } from "./Environment.ts"
 import type { KafkaProperty } from "./ServerProperties.ts"
 
 export class ImageVariables {
   readonly input: SourceInput
-  /** The `KAFKA_*` variables that are set and have not been used, without those of Kubernetes. */
+  /** The `KAFKA_*` variables that are set and not yet used, except those that Kubernetes injects. */
   readonly unused: Set<string>
-  /** The `KAFKA_*` variables that are set to nothing. */
+  /** The `KAFKA_*` variables that are set to an empty value. */
   readonly empty: ReadonlyArray<string>
 
   constructor(input: SourceInput) {
@@ -24,13 +27,13 @@ export class ImageVariables {
     return given(this.input.env, name)?.trim()
   }
 
-  /** As `take`, but the content of the file that `NAME_FILE` names wins. */
+  /** Like `take`, but if `NAME_FILE` is set, the content of that file takes precedence. */
   takeOrRead(name: string): string | undefined {
     const [value, path] = [this.take(name), this.take(`${name}_FILE`)]
     return path === undefined ? value : this.read(path, `${name}_FILE`)
   }
 
-  /** Without trailing line breaks, as a shell reads it. */
+  /** Reads a file without its trailing line breaks, as a shell does. */
   read(path: string, variable: string): string {
     return readFile(path, this.input, variable).replace(/[\r\n]+$/, "")
   }

@@ -1,7 +1,7 @@
 /**
- * Kafka's keys for cluster membership. `controller.quorum.voters` becomes the list of peers, and the controller listener becomes the
- * peer port, with at least the protection that the listener has in Kafka. A topology that this broker does not have is rejected:
- * ignoring it would start each node as a cluster of its own.
+ * Translates Kafka's configs for cluster membership. `controller.quorum.voters` becomes the list of peers. The
+ * controller listener becomes the peer port, with at least the protection that the listener has in Kafka. An
+ * unsupported topology is rejected, because ignoring it would start each node as a separate cluster.
  */
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { parseJaas, parseJaasFile } from "@chronik-effect/core/config/Jaas.ts"
@@ -39,7 +39,7 @@ const JAAS_KEY = "sasl.jaas.config"
 const PEER_PROTOCOL = "security.inter.broker.protocol"
 const LIST_VOTERS = `list every node in ${VOTERS}, as in 1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093`
 
-/** Read here, and not passed on as broker configs. */
+/** The keys that this module reads. They are not passed on as broker configs. */
 export const MEMBERSHIP_KEYS: ReadonlySet<string> = new Set([
   VOTERS,
   BOOTSTRAP,
@@ -53,16 +53,16 @@ function checkRoles(properties: Properties): void {
   if (roles.size === 0 || (roles.size === 2 && roles.has("broker") && roles.has("controller"))) return
   const { where, value } = properties.get("process.roles")!
   throw usage(
-    `${where} is "${value}", but every node is both broker and controller here: write broker,controller, remove the dedicated controllers, and ${LIST_VOTERS}.`
+    `${where} is "${value}", but in chronik-effect every node is both broker and controller. Set it to ` + `broker,controller, remove the dedicated controllers, and ${LIST_VOTERS}.`
   )
 }
 
-/** Without voters, only a node that names nothing but itself may start. */
+/** Checks a configuration without voters. It is valid only if it names no node other than this one. */
 function checkAlone(properties: Properties): void {
   const zookeeper = properties.get("zookeeper.connect")
   if (zookeeper !== undefined) {
     throw usage(
-      `${zookeeper.where} names ZooKeeper, through which nodes do not find each other here. For a single broker, remove it. For a cluster, add a controller listener and ${LIST_VOTERS}.`
+      `${zookeeper.where} configures ZooKeeper, which is not supported. For a single broker, remove it. For a ` + `cluster, add a controller listener and ${LIST_VOTERS}.`
     )
   }
   const servers = properties.get(BOOTSTRAP)
@@ -90,7 +90,7 @@ function applyVoters(voters: KafkaProperty, properties: Properties, settling: Se
   const listener = controllerListener(properties)
   if (listener === undefined) {
     throw usage(
-      `${voters.where} needs a controller listener: name it in controller.listener.names, in listeners (CONTROLLER://:9093), and with a valid protocol in listener.security.protocol.map.`
+      `${voters.where} requires a controller listener. Add it to controller.listener.names, to listeners ` + "(CONTROLLER://:9093), and with a valid protocol to listener.security.protocol.map."
     )
   }
   draft.peers = peers
@@ -101,12 +101,15 @@ function applyVoters(voters: KafkaProperty, properties: Properties, settling: Se
   protectPeerPort(listener, properties, settling)
 }
 
-/** The password with which Kafka's nodes log in on this listener: from its JAAS keys, else from its section of the JAAS file. */
+/**
+ * Returns the password with which Kafka's nodes authenticate on this listener. It comes from the listener's JAAS
+ * configs, or else from its section of the JAAS file.
+ */
 function nodePassword({ name }: KafkaListener, properties: Properties, { surroundings }: Settling) {
   const dotted = (text: string) => text.toLowerCase().replace(/[_-]/g, ".")
   const isOwn = (key: ListenerKey | undefined) => key?.key === JAAS_KEY && dotted(key.listener) === dotted(name)
   const keys = [...properties.keys()].filter((key) => isOwn(parseListenerKey(key))).sort()
-  // A key or a file that cannot be read has no password. `checkListeners` reports why.
+  // A config or file that cannot be read yields no password. `checkListeners` reports the error.
   const modulesOf = (key: string) => Result.getOrElse(parseJaas(properties.get(key)?.value ?? ""), () => [])
   const path = properties.get(JAAS_FILE)?.value
   const file =
@@ -117,7 +120,7 @@ function nodePassword({ name }: KafkaListener, properties: Properties, { surroun
     .find((password) => password && !/\$\{.*\}/.test(password))
 }
 
-/** Without the listener that these keys name, the peer port would lack its protection. */
+/** Checks that the inter-broker listener exists. Without it, the peer port would lack that listener's protection. */
 function checkInterBroker(properties: Properties): void {
   const named = properties.get(INTER_BROKER)
   const protocol = properties.get(PEER_PROTOCOL)
@@ -128,7 +131,10 @@ function checkInterBroker(properties: Properties): void {
   )
 }
 
-/** Without a secret the peer port accepts every trusted certificate as a node. Kafka's controller listener may accept fewer. */
+/**
+ * Checks that certificates alone protect the peer port. Without a secret, the port accepts every trusted certificate as
+ * a node, while Kafka's controller listener may accept fewer.
+ */
 function checkCertificatesSuffice(controller: KafkaListener, properties: Properties): void {
   if (clientAuthOf({ text: (name) => properties.get(name)?.value.trim() }, controller) !== "required") return
   const reject = (key: string, bypassed: string) =>
@@ -140,13 +146,16 @@ function checkCertificatesSuffice(controller: KafkaListener, properties: Propert
   if (rules !== undefined && !/(^|,)\s*DEFAULT\s*(,|$)/.test(rules.value)) throw reject(rules.name, "the rules")
 }
 
-/** The peer port carries what Kafka's controller listener and its inter-broker listener carry. */
+/**
+ * Gives the peer port the protection of both the controller listener and the inter-broker listener, because it carries
+ * the traffic of both.
+ */
 function protectPeerPort(controller: KafkaListener, properties: Properties, settling: Settling): void {
   const { draft, origins } = settling
   checkInterBroker(properties)
   const interBroker = interBrokerListener(properties) ?? controller
   if (usesTls(controller.protocol) || usesTls(interBroker.protocol)) {
-    // The protocol may be what names the inter-broker listener.
+    // The inter-broker listener may have been selected by the protocol, which is overwritten below, so record its name.
     if (interBroker !== controller && !draft.broker.has(INTER_BROKER)) {
       draft.broker.set(INTER_BROKER, interBroker.name)
       origins.set(INTER_BROKER, properties.get("listeners")!.origin)
@@ -164,14 +173,17 @@ function protectPeerPort(controller: KafkaListener, properties: Properties, sett
   const password = nodePassword(withLogin, properties, settling)
   if (password === undefined) {
     throw usage(
-      `The nodes use the ${withLogin.protocol} listener ${withLogin.name}, but its JAAS config has no password="…" for them: add the same one on all nodes, or give them the same --cluster-secret-file.`
+      `The nodes use the ${withLogin.protocol} listener ${withLogin.name}, but its JAAS config has no ` + `password="…" for them. Add the same password on all nodes, or give them the same --cluster-secret-file.`
     )
   }
   draft.clusterSecret = secretOfPassword(password)
   origins.set("cluster-secret-file", "the nodes' JAAS password")
 }
 
-/** With `--peer` the operator configures the peer port. It must not end up weaker than the controller listener. */
+/**
+ * Checks a peer port that the operator configured with `--peer`. It must not be less protected than the controller
+ * listener.
+ */
 function checkOwnPeerPort({ name, protocol }: KafkaListener, { draft, problems }: Settling): void {
   const subject = `The controller listener ${name} uses ${protocol}, but the peer port of --peer`
   if (usesTls(protocol) && draft.broker.get(PEER_PROTOCOL)?.endsWith("SSL") !== true) {
@@ -182,7 +194,7 @@ function checkOwnPeerPort({ name, protocol }: KafkaListener, { draft, problems }
   }
 }
 
-/** A placeholder that cannot be resolved stays as it is, and fails the start where the value is read. */
+/** Resolves placeholders. An unresolvable placeholder is left unchanged, and fails the start when its value is read. */
 function resolved(given: ReadonlyArray<KafkaProperty>, { surroundings }: Settling): Properties {
   const values = new Map(given.map(({ name, value }) => [name, value]))
   const resolve = ({ name, value }: KafkaProperty) =>
@@ -196,7 +208,10 @@ const propertiesOfDraft = ({ draft, origins }: Settling): ReadonlyArray<KafkaPro
     .filter(([name]) => !MEMBERSHIP_KEYS.has(name))
     .map(([name, value]) => ({ name, value, where: `"${name}"`, origin: origins.get(name) ?? "a flag" }))
 
-/** Runs after all other sources have been read, because `--peer` overrides Kafka's topology. */
+/**
+ * Applies Kafka's cluster configs. It runs after all other sources have been read, because `--peer` overrides Kafka's
+ * topology.
+ */
 export function applyKafkaCluster(given: ReadonlyArray<KafkaProperty>, settling: Settling): void {
   const properties = resolved([...given, ...propertiesOfDraft(settling)], settling)
   const voters = properties.get(VOTERS)
@@ -204,7 +219,8 @@ export function applyKafkaCluster(given: ReadonlyArray<KafkaProperty>, settling:
   if (settling.draft.peers === undefined) {
     attempt(settling, () => checkRoles(properties))
     attempt(settling, () => (voters === undefined ? checkAlone(properties) : applyVoters(voters, properties, settling)))
-    // Kafka's default. It holds only for a controller listener with TLS: the certificates of other listeners may name other hosts.
+    // Kafka verifies host names by default. That applies only if the controller listener uses TLS: other listeners'
+    // certificates may name other hosts.
     const checksNames = usesTls(controller?.protocol ?? "PLAINTEXT")
     if (checksNames && !settling.draft.broker.has(HOST_CHECK)) settling.draft.broker.set(HOST_CHECK, "https")
   } else if (controller !== undefined) checkOwnPeerPort(controller, settling)

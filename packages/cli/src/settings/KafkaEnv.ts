@@ -1,7 +1,8 @@
 /**
- * `--kafka-env`: the variables of the Apache, Confluent and Bitnami images of Kafka as Kafka's properties.
+ * `--kafka-env`: translates the variables of the Apache, Confluent and Bitnami Kafka images into Kafka properties.
  *
- * This module only translates. `ServerProperties.ts` and `KafkaCluster.ts` decide whether a property is obeyed, harmless or rejected.
+ * This module only translates. `ServerProperties.ts` and `KafkaCluster.ts` decide whether a property is applied,
+ * harmless or rejected.
  */
 import { isAboutSecurity, JAAS_FILE, keepsEmptyValue } from "@chronik-effect/core/config/SettingRule.ts"
 import { bitnamiPaths, bitnamiProperties, isBitnami, isBitnamiVariable } from "./BitnamiVariables.ts"
@@ -15,34 +16,40 @@ import { type KafkaProperty, NEVER_EMPTY } from "./ServerProperties.ts"
 import { settingByName } from "./Setting.ts"
 import { attempt, type Settling } from "./Settling.ts"
 
-/** Read by the images' start scripts; they name no property. */
+/** Variables that the images' start scripts read. They do not name a property. */
 const SCRIPT_VARIABLE =
   /^KAFKA_(OPTS|SSL_\w+_(FILENAME|CREDENTIALS)|TLS_\w+|CERTIFICATE_PASSWORD(_FILE)?|(CLIENT|INTER_BROKER|CONTROLLER|BROKER)_(USERS?|PASSWORDS?)(_FILE)?|(KRAFT_)?CLUSTER_ID|INITIAL_CONTROLLERS|MOUNTED_CONF_DIR|\w+_COMMAND)$/
-/** For the JVM, its logging, the formatting of Kafka's storage, or the client tools inside the image. */
+/** Variables for the JVM, its logging, Kafka's storage formatting, or the client tools inside the image. */
 const HARMLESS_VARIABLE =
   /^KAFKA_(VERSION|HOME|\w+_OPTS|JMX_\w+|(TOOLS_)?LOG4J_\w+|ENABLE_KRAFT|LISTENER_NAME_\w+_(FILENAME|CREDENTIALS)|SKIP_KRAFT_STORAGE_INIT|CLIENT_(LISTENER(_NAME)?|SASL_MECHANISM))$/
-/** Only clients have these. */
+/** Keys that only clients use. */
 const CLIENT_KEY =
   /^(bootstrap\.servers?|brokers?(\.list)?|url|topics?|(group|client)\.id|security\.protocol|sasl\.mechanisms?|(sasl\.)?(username|user|password)|ssl\.(ca|certificate|key)\.location)$/
-/** Clients and applications use these names too, so they are no sign of a broker's configuration. */
+/** Keys that clients and applications also use, so they do not indicate a broker configuration. */
 const SHARED_KEY =
   /^(ssl\.(?!client\.auth|principal)|sasl\.(?!enabled|mechanism\.)|request\.timeout|connections\.max\.idle|compression\.|fetch\.max|socket\.|metrics?\.|message\.max|num\.partitions|config\.providers|zookeeper\.)/
 const SECURITY_OPTION = /^(java\.security\.(?!egd$)|javax\.net\.ssl\.|jdk\.(tls|certpath)\.)/
 const MOUNTS = "/proc/self/mounts"
 const SECRETS = "/etc/kafka/secrets"
 
-/** `_` is a dot, `__` an underscore and `___` a hyphen. */
+/** Converts a variable name to a key: `_` becomes a dot, `__` an underscore and `___` a hyphen. */
 const keyOf = (variable: string): string =>
   variable
     .replace(/^KAFKA_(CFG_)?/, "")
     .toLowerCase()
     .replace(/_{1,3}/g, (run) => "._-"[run.length - 1]!)
 
-/** The images write the value into a properties file, so backslash escapes apply. A plain line break stays one. */
+/**
+ * Applies backslash escapes, because the images write the value into a properties file. A plain line break is
+ * preserved.
+ */
 const unescaped = (text: string): string =>
   parseProperties(`x=${text.trim().replace(/(?<!\\)\r?\n/g, "\\n")}`)[0]!.value
 
-/** `KAFKA_X` wins over `KAFKA_CFG_X` in nearly every case. Where it depends on the image, a wrong guess must not cost security. */
+/**
+ * Chooses between `KAFKA_X` and `KAFKA_CFG_X`. The images nearly always prefer `KAFKA_X`. Because that is a guess, a
+ * conflict in a security config is an error.
+ */
 function chooseTwin(one: KafkaProperty, other: KafkaProperty, { problems, warnings }: Settling): KafkaProperty {
   const [winner, loser] = isBitnamiVariable(one.origin) ? [other, one] : [one, other]
   if (winner.value === loser.value) return winner
@@ -52,7 +59,7 @@ function chooseTwin(one: KafkaProperty, other: KafkaProperty, { problems, warnin
   return winner
 }
 
-/** The variables that name a property. Uses all of them up. */
+/** Returns the properties that variables name directly, and marks those variables as used. */
 function directProperties(variables: ImageVariables, settling: Settling): ReadonlyArray<KafkaProperty> {
   const found = new Map<string, KafkaProperty>()
   for (const variable of [...variables.unused]) {
@@ -71,9 +78,10 @@ function directProperties(variables: ImageVariables, settling: Settling): Readon
   return [...found.values()]
 }
 
-/** Apache and Confluent: stores and their passwords are files in one directory. */
+/** Translates the Apache and Confluent TLS variables, which name stores and password files in one directory. */
 function* secretsProperties(variables: ImageVariables, own: Properties): Generator<KafkaProperty> {
-  // The images apply these variables only to a listener whose name ends with SSL. For other names they serve as defaults here.
+  // The images apply these variables only to a listener whose name ends with SSL. For other names, they are used as
+  // defaults.
   const overrides = own.get("advertised.listeners")?.value.includes("SSL://") === true
   for (const [variable, name] of [
     ["KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location"],
@@ -89,7 +97,7 @@ function* secretsProperties(variables: ImageVariables, own: Properties): Generat
   }
 }
 
-/** Apache and Confluent: without `listeners`, the advertised ports are bound on every interface. */
+/** Returns the Apache and Confluent default for `listeners`: the advertised ports, bound on all interfaces. */
 function defaultListeners(own: Properties): ReadonlyArray<KafkaProperty> {
   const advertised = own.get("advertised.listeners")
   if (advertised === undefined || own.has("listeners")) return []
@@ -97,7 +105,7 @@ function defaultListeners(own: Properties): ReadonlyArray<KafkaProperty> {
   return [{ ...advertised, name: "listeners", value: advertised.value.replace(/:\/\/[^,]*:/g, "://0.0.0.0:") }]
 }
 
-/** Later ones override earlier ones, as on the JVM's command line. */
+/** The variables with JVM options. Later ones override earlier ones, as on the JVM's command line. */
 const JVM_VARIABLES = [
   "JAVA_TOOL_OPTIONS",
   "JDK_JAVA_OPTIONS",
@@ -108,7 +116,7 @@ const JVM_VARIABLES = [
   "_JAVA_OPTIONS"
 ]
 
-/** Of the JVM's options the JAAS file is obeyed, and other security options are rejected. */
+/** Applies the JVM option for the JAAS file, and rejects other JVM security options. */
 function* jvmProperties(variables: ImageVariables, { problems }: Settling): Generator<KafkaProperty> {
   for (const variable of JVM_VARIABLES) {
     const options = (given(variables.input.env, variable) ?? "").matchAll(/-D([\w.]+)(?:=+["']?([^\s"']*))?/g)
@@ -125,7 +133,10 @@ function* jvmProperties(variables: ImageVariables, { problems }: Settling): Gene
   }
 }
 
-/** The image's own variable wins: `CLUSTER_ID` for Apache and Confluent, the other two for Bitnami. */
+/**
+ * Applies the cluster id. The image's own variable takes precedence: `CLUSTER_ID` for Apache and Confluent, the other
+ * two for Bitnami.
+ */
 function applyClusterId(variables: ImageVariables, { draft, origins }: Settling): void {
   const { env } = variables.input
   const ofBitnami = ["KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"]
@@ -136,13 +147,13 @@ function applyClusterId(variables: ImageVariables, { draft, origins }: Settling)
   origins.set("cluster-id", name)
 }
 
-/** The `server.properties` that one of the images would find mounted. */
+/** Returns the path of a mounted `server.properties` that one of the images would find. */
 export const mountedProperties = (input: SourceInput): string | undefined =>
   ["/mnt/shared/config/server.properties", ...bitnamiPaths(new ImageVariables(input), "server.properties")].find(
     (path) => exists(path, input)
   )
 
-/** The properties of `file` and of the variables; a later one wins. */
+/** Returns the properties of `file` and of the variables. A later property overrides an earlier one. */
 export function withKafkaEnv(
   file: ReadonlyArray<KafkaProperty>,
   input: SourceInput,
@@ -164,20 +175,26 @@ export function withKafkaEnv(
   const unused = [...others, ...variables.unused]
   const commands = unused.filter((name) => name.endsWith("_COMMAND"))
   for (const name of commands) {
-    settling.problems.push(`The variable ${name} holds a shell command, which is not run: set the value itself.`)
+    settling.problems.push(`The variable ${name} contains a shell command, which chronik-effect does not run. Set the value directly.`)
   }
   if (unused.length > commands.length)
-    settling.warnings.push(`These variables have no effect here: ${unused.join(", ")}.`)
+    settling.warnings.push(`These variables have no effect in chronik-effect: ${unused.join(", ")}.`)
   return properties
 }
 
-/** The data must be on the volume that a compose file mounts, and Bitnami's image has it elsewhere than the others. */
+/**
+ * Returns the data directory on the volume that a Compose file mounts. Bitnami's image uses a different path than the
+ * other images.
+ */
 function imageDataDir(input: SourceInput): string {
   const mounts = exists(MOUNTS, input) ? readFile(MOUNTS, input, "mount") : ""
   return /^\S+ \/bitnami(\/kafka(\/data)?)? /m.test(mounts) ? "/bitnami/kafka/data" : "/var/lib/kafka/data"
 }
 
-/** The images' defaults: their data directory and, without listeners, every interface, advertised as localhost. */
+/**
+ * Applies the images' defaults: their data directory and, if no listeners are set, binding all interfaces and
+ * advertising localhost.
+ */
 export function applyImageDefaults(input: SourceInput, { draft, origins }: Settling): void {
   if (draft.dataDir === undefined) {
     draft.dataDir = imageDataDir(input)
@@ -191,7 +208,7 @@ export function applyImageDefaults(input: SourceInput, { draft, origins }: Settl
   origins.set("advertised-addr", "--kafka-env")
 }
 
-/** Without `--kafka-env`: names the variables that can only be meant for a broker. */
+/** Warns about variables that can only be meant for a broker, if `--kafka-env` is not set. */
 export function warnOfKafkaEnv(input: SourceInput, { warnings }: Settling): void {
   const isForBrokers = (key: string) =>
     (isKafkaName(key) || MEMBERSHIP_KEYS.has(key) || key.startsWith("listener.name.")) && !SHARED_KEY.test(key)

@@ -1,4 +1,7 @@
-/** Reads Kafka's listener properties with the controller listeners, which `listenersOf` omits. Malformed entries are left out. */
+/**
+ * Reads Kafka's listener properties, including the controller listeners, which `listenersOf` omits. Malformed entries
+ * are skipped.
+ */
 import { isSecurityProtocol, type SecurityProtocol } from "@chronik-effect/server/config/Listeners.ts"
 import type { KafkaProperty } from "./ServerProperties.ts"
 
@@ -7,13 +10,13 @@ export type Properties = ReadonlyMap<string, KafkaProperty>
 export interface KafkaListener {
   /** Upper case. */
   readonly name: string
-  /** Empty: every interface. */
+  /** Empty means all interfaces. */
   readonly host: string
   readonly port: number
   readonly protocol: SecurityProtocol
 }
 
-/** The last property of each name, unless it is empty. */
+/** Returns the last property of each name, unless it is empty. */
 export const byName = (properties: ReadonlyArray<KafkaProperty>): Properties =>
   new Map([...new Map(properties.map((one) => [one.name, one]))].filter(([, { value }]) => value.trim() !== ""))
 
@@ -34,7 +37,9 @@ export function listenersIn(properties: Properties, key = "listeners"): Readonly
   })
 }
 
-/** Kafka's controllers connect to the first one that `controller.listener.names` lists. */
+/**
+ * Returns the first listener in `controller.listener.names`, which Kafka's controllers use to connect to each other.
+ */
 export function controllerListener(properties: Properties): KafkaListener | undefined {
   const first = listOf(properties, "controller.listener.names")[0]?.toUpperCase()
   return listenersIn(properties).find(({ name }) => name === first)

@@ -1,4 +1,4 @@
-/** Listeners and broker configs that can only be judged together, when all sources have been read. */
+/** Validates the listeners and broker configs that can only be checked together, after all sources have been read. */
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
@@ -11,8 +11,8 @@ import { isSecret } from "./BrokerSettings.ts"
 import type { Settling } from "./Settling.ts"
 
 /**
- * Resolves the placeholders of all values that are not secret, so that later checks see which protections are on. Secrets are resolved when
- * the node starts. `checkListeners` reports a placeholder that cannot be resolved.
+ * Resolves the placeholders in all values that are not secret, so that later checks see which protections are enabled.
+ * Secrets are resolved when the node starts. `checkListeners` reports unresolvable placeholders.
  */
 export function resolveOpenValues({ draft: { broker }, surroundings }: Settling): void {
   for (const [name, text] of broker) {
@@ -30,7 +30,7 @@ export function checkListeners(values: NodeConfigValues, settling: Settling): vo
   if (several && (draft.kafkaPort !== undefined || draft.advertised !== undefined)) {
     const flag = draft.kafkaPort === undefined ? "--advertised-addr" : "--kafka-port"
     problems.push(
-      `${flag} is about the one listener that a node has unless it is given others, and here others are given: put the address there.`
+      `${flag} applies only to the default listener, but other listeners are configured. Set the address in ` + "those listeners instead."
     )
   }
   if (origins.has("tls-client-ca") && draft.broker.get("ssl.client.auth") === "required")
@@ -43,10 +43,13 @@ export function checkListeners(values: NodeConfigValues, settling: Settling): vo
   }
   warnings.push(...review.warnings)
   if (review.harmless.length > 0)
-    warnings.push(`These broker configs have no effect here: ${review.harmless.join(", ")}.`)
+    warnings.push(`These broker configs have no effect in chronik-effect: ${review.harmless.join(", ")}.`)
 }
 
-/** Unlike Kafka's `ssl.client.auth`, `--tls-client-ca` applies to SASL_SSL listeners too, and needs a port with TLS. */
+/**
+ * Applies `--tls-client-ca`. Unlike Kafka's `ssl.client.auth`, it also covers SASL_SSL listeners, and requires a port
+ * with TLS.
+ */
 function applyClientCa(values: NodeConfigValues, { draft, origins, problems }: Settling): void {
   const listeners = Result.getOrElse(listenersOf(values, values.broker), () => [])
   const peersUseTls = draft.broker.get("security.inter.broker.protocol")?.endsWith("SSL") === true

@@ -1,6 +1,6 @@
 /**
- * Listeners as an operator writes them: `inside=0.0.0.0:9092,advertised=kafka:9092`. Several stand behind one another, with commas in
- * between, or each in a flag of its own.
+ * Parses and formats listener settings such as `inside=0.0.0.0:9092,advertised=kafka:9092`. Several listeners are
+ * separated by commas or given in separate flags.
  */
 import type { Advertised, ListenerSetting } from "@chronik-effect/server/config/Listeners.ts"
 import { isSecurityProtocol, SECURITY_PROTOCOLS } from "@chronik-effect/server/config/Listeners.ts"
@@ -23,9 +23,9 @@ export function readListeners(text: string, where: string): ReadonlyArray<Listen
 }
 
 const misread = (where: string, part: string) =>
-  usage(`${where} is "${part}", but a listener is a name and an address: inside=0.0.0.0:9092,advertised=kafka:9092.`)
+  usage(`${where} must be a name and an address, such as inside=0.0.0.0:9092,advertised=kafka:9092, but is "${part}".`)
 
-/** `host:port`, `[v6]:port`; an empty host is every interface. */
+/** Parses `host:port` or `[v6]:port`. An empty host means all interfaces. */
 function addressOf(text: string): { readonly host: string; readonly port?: number } | undefined {
   const match = /^(?:\[([0-9a-fA-F:.%]+)\]|([^\s:/[\]]*))(?::(\d{1,5}))?$/.exec(text)
   const port = match?.[3] === undefined ? undefined : Number(match[3])
@@ -43,7 +43,7 @@ function listenerOf(name: string, text: string, where: string): Draft {
 function advertisedOf(text: string, where: string): Advertised {
   const address = addressOf(text)
   if (address === undefined || address.host === "" || address.port === 0) {
-    throw usage(`The advertised address of ${where} is "${text}", but it is a name or an IP address: kafka:9092.`)
+    throw usage(`The advertised address of ${where} must be a host name or an IP address, such as kafka:9092, but is "${text}".`)
   }
   return address
 }
@@ -51,7 +51,7 @@ function advertisedOf(text: string, where: string): Advertised {
 function protocolOf(text: string, where: string) {
   const protocol = text.toUpperCase()
   if (!isSecurityProtocol(protocol)) {
-    throw usage(`The protocol of ${where} is "${text}", but it is one of ${SECURITY_PROTOCOLS.join(", ")}.`)
+    throw usage(`The protocol of ${where} must be one of ${SECURITY_PROTOCOLS.join(", ")}, but is "${text}".`)
   }
   return protocol
 }
@@ -59,7 +59,7 @@ function protocolOf(text: string, where: string) {
 const addressText = ({ host, port }: Advertised): string =>
   `${host.includes(":") ? `[${host}]` : host}${port === undefined ? "" : `:${port}`}`
 
-/** As it would be written. */
+/** Formats a listener in the syntax of `--listener`. */
 export const listenerText = ({ name, host, port, protocol, advertised }: ListenerSetting): string =>
   [
     `${name}=${addressText({ host, port })}`,

@@ -1,8 +1,9 @@
 /**
- * OpenTelemetry's standard `OTEL_*` variables, combined with `--otlp-url`.
+ * Reads OpenTelemetry's standard `OTEL_*` variables, and combines them with `--otlp-url`.
  *
- * These variables are often set for another program in the same environment. As their specification requires, a value that cannot be
- * used is a warning and does not stop the start. Messages never repeat an endpoint or a header: both may hold credentials.
+ * These variables are often set for another program in the same environment. As their specification requires, an
+ * unusable value causes a warning and does not fail the start. Messages never include an endpoint or a header, because
+ * both may contain credentials.
  *
  * @see https://opentelemetry.io/docs/specs/otel/protocol/exporter/
  */
@@ -17,7 +18,7 @@ const TIMEOUT_MS = 10_000
 const PERIOD_VARIABLES = { TRACES: "OTEL_BSP_SCHEDULE_DELAY", METRICS: "OTEL_METRIC_EXPORT_INTERVAL" } as const
 const HEADER = /^[\w!#$%&'*+.^`|~-]+=[\t\x20-\x7e]*$/
 
-/** Undefined if a percent sign starts no valid escape. */
+/** Returns undefined if the text contains an invalid percent escape. */
 function percentDecoded(text: string): string | undefined {
   try {
     return decodeURIComponent(text)
@@ -43,7 +44,7 @@ class Variables {
     return this.#env[name]?.trim() || undefined
   }
 
-  /** The name of the signal's own exporter option if that is set, else of the common one. */
+  /** Returns the name of the signal-specific exporter variable if it is set, otherwise the name of the common one. */
   option(signal: Signal, option: string): string {
     const [own, common] = [`OTEL_EXPORTER_OTLP_${signal}_${option}`, `OTEL_EXPORTER_OTLP_${option}`]
     this.unread.delete(common)
@@ -67,7 +68,7 @@ class Variables {
     return /^[1-9]\d{0,8}$/.test(text) ? Number(text) : this.ignore(name, "use a positive number of milliseconds")
   }
 
-  /** `key=value,key=value`, percent-encoded. */
+  /** Parses percent-encoded `key=value,key=value` pairs. */
   pairs(name: string, isValid: (pair: string) => boolean = () => true): ReadonlyArray<readonly [string, string]> {
     const pairs: Array<readonly [string, string]> = []
     for (const part of (this.text(name) ?? "").split(",").filter((one) => one.trim() !== "")) {
@@ -81,7 +82,7 @@ class Variables {
   }
 }
 
-/** The endpoint that the variables give for a signal, unless they turn the signal off. */
+/** Returns the endpoint that the variables set for a signal, unless they disable the signal. */
 function endpointOf(signal: Signal, variables: Variables): URL | undefined {
   const name = variables.option(signal, "ENDPOINT")
   const text = variables.text(name)

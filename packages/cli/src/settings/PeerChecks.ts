@@ -1,4 +1,4 @@
-/** Settings of a cluster that only make sense together. */
+/** Validates the cluster settings that depend on each other. */
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import { bindsEverywhere, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
@@ -8,7 +8,10 @@ import type { Draft } from "./Setting.ts"
 
 export const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
 
-/** The handshake shows a keyed hash to any caller, so a short secret can be guessed offline. */
+/**
+ * The minimum secret length. The handshake reveals a keyed hash to any caller, so a short secret can be guessed
+ * offline.
+ */
 const SECRET_BYTES_MIN = 16
 const MAKE_SECRET = 'Create one with "openssl rand -base64 32".'
 
@@ -19,14 +22,14 @@ export function checkPeers(values: NodeConfigValues): ReadonlyArray<string> {
   const own = peers.find(({ node }) => node === nodeId)
   if (own === undefined) {
     const given = peers.map(({ node }) => node).join(", ")
-    throw usage(`This is node ${nodeId}, and --peer names ${given}: name every node of the cluster, this one included.`)
+    throw usage(`This is node ${nodeId}, but --peer lists only ${given}. List every node of the cluster, including this one.`)
   }
   const isExposed = !LOOPBACK.test(peerHost) || peers.some((peer) => !LOOPBACK.test(peer.host))
   const warnings = values.clusterSecret === undefined ? withoutSecret(values, isExposed) : withSecret(values, isExposed)
   if (!LOOPBACK.test(peerHost) || LOOPBACK.test(own.host)) return warnings
   return [
     ...warnings,
-    `The peer port listens on ${peerHost} only, but --peer names this node at ${own.host}. Pass --host 0.0.0.0 if the other nodes cannot connect.`
+    `The peer port listens only on ${peerHost}, but --peer lists this node at ${own.host}. Pass --host 0.0.0.0 ` + "if the other nodes cannot connect."
   ]
 }
 
@@ -37,16 +40,16 @@ function withoutSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyAr
   if (values.peersWithoutSecret === true) {
     if (hasAuthorizer(values) && !allowsAnonymousNodes(values)) {
       throw usage(
-        `authorizer.class.name is set, but the controller listener asks for no password, so the peer port would bypass the ACLs. Give all nodes the same --cluster-secret-file (CHRONIK_CLUSTER_SECRET_FILE). ${MAKE_SECRET}`
+        "authorizer.class.name is set, but the controller listener requires no password, so the peer port " + "would bypass the ACLs. Give all nodes the same --cluster-secret-file (CHRONIK_CLUSTER_SECRET_FILE). " + `${MAKE_SECRET}`
       )
     }
     return [
-      "The controller listener asks for no password: any process that can connect to it can act as a node (with TLS, one that has a trusted certificate). Keep that port private, or give all nodes the same --cluster-secret-file."
+      "The controller listener requires no password, so any process that can connect to it can act as a node " + "(with TLS, any process with a trusted certificate). Keep that port private, or give all nodes the same " + "--cluster-secret-file."
     ]
   }
   if (isExposed) {
     throw usage(
-      "Nodes that can be reached from other machines need a secret in common: give all of them the same --cluster-secret-file."
+      "Nodes that other hosts can reach need a shared secret. Give all nodes the same --cluster-secret-file."
     )
   }
   if (!restrictsClients(values)) return []
@@ -55,7 +58,10 @@ function withoutSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyAr
   )
 }
 
-/** Only then do Kafka's nodes form a cluster over a listener without authentication. */
+/**
+ * Returns whether the authorizer allows anonymous nodes. Only then can Kafka's nodes form a cluster over a listener
+ * without authentication.
+ */
 const allowsAnonymousNodes = (values: NodeConfigValues): boolean =>
   isAnonymousSuperUser(values) || values.broker.get("allow.everyone.if.no.acl.found")?.trim().toLowerCase() === "true"
 
@@ -75,7 +81,9 @@ function withSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyArray
   return warnings
 }
 
-/** A node with listeners of its own and no `--host` binds the peer port where the other nodes look for it. */
+/**
+ * Returns the peer host of a node that has listeners but no `--host`: the address at which the other nodes look for it.
+ */
 export function peerHostOf(values: NodeConfigValues, draft: Pick<Draft, "host">): Pick<NodeConfigValues, "peerHost"> {
   const own = values.peers?.find(({ node }) => node === values.nodeId)
   const hasListeners = values.listeners !== undefined || values.broker.has("listeners")
@@ -98,13 +106,16 @@ export function secretsOf(
   }
 }
 
-/** What the file holds, but for blanks around it. */
+/** Returns the secret in a file's text, without surrounding whitespace. */
 function secretOf(text: string, path: string): Uint8Array {
   const secret = text.trim()
-  if (secret === "") throw usage(`The file ${path} is empty: put the same random text into it on all nodes.`)
+  if (secret === "") throw usage(`The file ${path} is empty. It must contain the same random text on all nodes.`)
   return new TextEncoder().encode(secret)
 }
 
-/** A cluster secret from the password with which Kafka's nodes log in to each other. scrypt makes each guess expensive. */
+/**
+ * Derives a cluster secret from the password with which Kafka's nodes authenticate to each other. scrypt makes each
+ * guess expensive.
+ */
 export const secretOfPassword = (password: string): Uint8Array =>
   Uint8Array.from(process.getBuiltinModule("node:crypto").scryptSync(password, "chronik-effect cluster secret", 32))

@@ -1,4 +1,7 @@
-/** Whether a node restricts its clients. If it does, its admin port and its peer port must not offer a way around that. */
+/**
+ * Determines whether a node restricts its clients. If it does, its admin port and its peer port must not offer a way
+ * around that.
+ */
 import { listenersOf, usesSasl, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
@@ -9,7 +12,10 @@ export const hasAuthorizer = ({ broker }: NodeConfigValues): boolean =>
 export const isAnonymousSuperUser = ({ broker }: NodeConfigValues): boolean =>
   (broker.get("super.users") ?? "").split(";").some((user) => user.trim() === "User:ANONYMOUS")
 
-/** A listener authenticates clients, or an authorizer is on that does not allow everything to all of them. */
+/**
+ * Returns whether a listener authenticates clients, or an authorizer is enabled and does not allow everything to every
+ * client.
+ */
 export const restrictsClients = (values: NodeConfigValues): boolean => {
   // Invalid listeners are reported by their own check.
   const listeners = Result.getOrElse(listenersOf(values, values.broker), () => [])

@@ -1,8 +1,8 @@
 /**
- * `7d`, `10s`, `1GB`: amounts as people write them, for configs whose names say the unit.
+ * Parses durations and sizes such as `7d`, `10s` and `1GB`, for configs whose names indicate the unit.
  *
- * Sizes count in 1024s, as Kafka's own defaults do, however they are spelled (`1GB` = `1GiB` = 1073741824). What is no amount
- * comes back as it was: whoever checks the config finds the words for it.
+ * Size units are powers of 1,024 however they are spelled, as in Kafka's defaults (`1GB` = `1GiB` = 1073741824). Text
+ * that is not a quantity is returned unchanged, so that config validation reports it.
  */
 const TIMES_MS: Readonly<Record<string, number>> = {
   ms: 1,
@@ -16,7 +16,7 @@ const TIMES_MS: Readonly<Record<string, number>> = {
 }
 const SIZES: ReadonlyArray<string> = ["", "k", "m", "g", "t"]
 
-/** What one of the config's own unit is, in milliseconds; undefined when it is no time. */
+/** Returns the config's time unit in milliseconds, or undefined if the config is not a duration. */
 const timeUnitOf = (name: string): number | undefined => {
   if (/[.-]ms$/.test(name)) return 1
   if (/[.-](seconds|timeout)$/.test(name)) return 1_000
@@ -26,7 +26,7 @@ const timeUnitOf = (name: string): number | undefined => {
 
 const isSize = (name: string): boolean => /bytes|buffer\.size|[.-]size$/.test(name)
 
-/** `log.retention.ms` and `7d` → `604800000`. */
+/** Converts a quantity to the config's unit. For example, `7d` for `log.retention.ms` becomes `604800000`. */
 export function plainAmount(name: string, text: string): string {
   const match = /^\s*(\d+(?:\.\d+)?)\s*([a-zA-Z]+)\s*$/.exec(text)
   if (match === null) return text
@@ -34,7 +34,7 @@ export function plainAmount(name: string, text: string): string {
   const unit = timeUnitOf(name)
   const factor = unit !== undefined ? timeFactor(word, unit) : isSize(name) ? sizeFactor(word) : undefined
   const amount = Number(digits) * (factor ?? Number.NaN)
-  // Half a byte or a part of a millisecond is no amount: the text stays and is refused as it was written.
+  // A fractional result is invalid. The text is returned unchanged, so that the error shows what the user wrote.
   return Number.isSafeInteger(amount) ? String(amount) : text
 }
 

@@ -1,6 +1,7 @@
 /**
- * Kafka's own `server.properties` as settings of this node: what has another name here is translated, broker configs are taken as
- * they are, and what has no meaning here is named once. Security that is asked for and cannot be given is refused, never ignored.
+ * Applies Kafka's `server.properties` as the settings of this node. Keys with a different name in chronik-effect are
+ * translated, broker configs are used as they are, and unsupported keys are listed in one warning. Unsupported security
+ * settings are rejected, never ignored.
  */
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
@@ -14,12 +15,15 @@ import { parseProperties } from "./Properties.ts"
 import { settingByName } from "./Setting.ts"
 import { attempt, type Settling } from "./Settling.ts"
 
-/** These also apply to listeners that another source gives, so they are always kept. */
+/** Keys that also apply to listeners from another source, so they are always kept. */
 const ABOUT_LISTENERS = ["listener.security.protocol.map", "controller.listener.names"]
-/** The keys that say together where clients are served. */
+/** The keys that together define the client listeners. */
 const LISTENER_KEYS = ["listeners", "advertised.listeners", ...ABOUT_LISTENERS]
 
-/** One listener without protection is what a node has anyway: it is set like that one, so that a flag can say another port. */
+/**
+ * Applies the listeners. A single PLAINTEXT listener is set as the default listener, so that a flag can still override
+ * its port.
+ */
 function applyListeners(all: ReadonlyMap<string, KafkaProperty>, source: string, { draft, origins }: Settling): void {
   const keys = new Map(LISTENER_KEYS.flatMap((name) => (all.has(name) ? [[name, all.get(name)!.value] as const] : [])))
   if (!keys.has("listeners") && !keys.has("advertised.listeners")) return
@@ -45,7 +49,7 @@ function applyListeners(all: ReadonlyMap<string, KafkaProperty>, source: string,
   }
 }
 
-/** Their values are needed at once. Placeholders in all others are resolved when all sources have been read. */
+/** Keys whose placeholders are resolved at once. Other placeholders are resolved after all sources have been read. */
 const EARLY_KEYS = [...LISTENER_KEYS, "log.dirs", "log.dir", "node.id", "broker.id"]
 
 function resolveEarly(properties: Map<string, KafkaProperty>, { draft, surroundings }: Settling): void {
@@ -60,11 +64,11 @@ function resolveEarly(properties: Map<string, KafkaProperty>, { draft, surroundi
   }
 }
 
-/** A line without a dotted name is probably part of a key or a password whose line break was not escaped. */
+/** Hides a name without dots, which is probably part of a key or password with an unescaped line break. */
 const nameToShow = (name: string): string =>
   /^[\w-]+(\.[\w-]+)+$|^[a-z]{1,12}$/.test(name) ? name : "(a line that is not a property)"
 
-/** Kafka does not start if one of these is empty. Their defaults would give the node another identity or less protection. */
+/** Keys that must not be empty, as in Kafka. Their defaults would give the node another identity or less protection. */
 export const NEVER_EMPTY: ReadonlySet<string> = new Set([
   "node.id",
   "broker.id",
@@ -72,17 +76,23 @@ export const NEVER_EMPTY: ReadonlySet<string> = new Set([
   "inter.broker.listener.name"
 ])
 
-/** Keys of Kerberos are passed on: whether they are harmless depends on the enabled mechanisms. */
+/**
+ * Returns whether a property is ignored. Kerberos keys are passed on, because whether they are harmless depends on the
+ * enabled mechanisms.
+ */
 const isIgnored = (name: string, value: string): boolean =>
   !BROKER_CONFIGS.has(name) && !KERBEROS_KEY.test(name) && ["harmless", "unknown"].includes(verdictOf(name, value).kind)
 
-/** One of Kafka's properties, from a file or a variable. */
+/** A Kafka property, from a file or a variable. */
 export interface KafkaProperty {
   readonly name: string
   readonly value: string
-  /** For messages: `"ssl.client.auth" in server.properties (line 3)`, or `The variable KAFKA_SSL_CLIENT_AUTH`. */
+  /**
+   * The location for messages, such as `"ssl.client.auth" in server.properties (line 3)` or `The variable
+   * KAFKA_SSL_CLIENT_AUTH`.
+   */
   readonly where: string
-  /** For `config print`: the file's path or the variable's name. */
+  /** The source for `config print`: the file's path or the variable's name. */
   readonly origin: string
 }
 
@@ -94,7 +104,10 @@ export const propertiesOfFile = (path: string, text: string): ReadonlyArray<Kafk
     origin: path
   }))
 
-/** Reads the properties of one source into the draft. The last property of a name wins. `source` names them all in messages. */
+/**
+ * Reads the properties of one source into the draft. The last property of each name takes precedence. `source`
+ * describes the source in messages.
+ */
 export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source: string, settling: Settling): void {
   const { draft, origins } = settling
   const properties = new Map(given.map((property) => [property.name, property]))
@@ -115,7 +128,7 @@ export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source
     if (LISTENER_KEYS.includes(name) || (isEmpty && !keepsEmptyValue(name))) continue
     attempt(settling, () => {
       if (name === "log.dirs" || name === "log.dir") {
-        if (value.includes(",")) throw usage(`${where} names several directories, and a node has one: leave one there.`)
+        if (value.includes(",")) throw usage(`${where} lists several directories, but a node has only one data directory. Keep one.`)
         set("data-dir")
       } else if (name === "node.id" || name === "broker.id") set("node-id")
       else if (isIgnored(name, value)) ignored.add(nameToShow(name))
@@ -126,6 +139,6 @@ export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source
     })
   }
   if (ignored.size > 0) {
-    settling.warnings.push(`These lines of ${source} mean nothing to chronik-effect: ${[...ignored].join(", ")}.`)
+    settling.warnings.push(`These properties in ${source} have no effect in chronik-effect: ${[...ignored].join(", ")}.`)
   }
 }

@@ -1,8 +1,8 @@
 /**
- * The settings of a node, one list for the flag `--x-y`, the variable `CHRONIK_X_Y` and the key `x-y` of the TOML file.
+ * The settings of a node. One definition provides the flag `--x-y`, the variable `CHRONIK_X_Y` and the TOML key `x-y`.
  *
- * A setting knows how its text is read and what is wrong with a wrong one. It deliberately knows nothing of precedence
- * (`Sources.ts`) nor of Kafka's own dotted names (`BrokerSettings.ts`).
+ * A setting parses and validates its own text. Precedence is in `Sources.ts`, and Kafka's broker configs are in
+ * `BrokerSettings.ts`.
  */
 import type {
   Advertised,
@@ -22,13 +22,13 @@ import { didYouMean } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
 import { listenerText, readListeners } from "./ListenerText.ts"
 
-/** What is being put together: the values of a node, minus those nobody gave. */
+/** A node's settings while they are being read. It has only the values that a source has set. */
 export type Draft = {
   -readonly [Key in Exclude<keyof NodeConfigValues, "broker" | "admin">]?: NodeConfigValues[Key]
 } & {
-  /** Kafka's dotted names. */
+  /** Broker configs, by Kafka's names. */
   readonly broker: Map<string, string>
-  /** Read when all sources are put together. */
+  /** These files are read after all sources have been combined. */
   clusterSecretFile?: string
   previousClusterSecretFile?: string
   adminHost?: string
@@ -37,24 +37,24 @@ export type Draft = {
 }
 
 export interface Setting extends Flag {
-  /** Writes the value into the draft. `where` says who wrote it (`--kafka-port`), for the sentence when it is wrong. */
+  /** Parses the text into the draft. `where` names the source (`--kafka-port`) in error messages. */
   readonly read: (text: string, where: string, draft: Draft) => void
-  /** The value as `config print` shows it. */
+  /** Returns the value as `config print` shows it. */
   readonly show: (values: NodeConfigValues) => string
 }
 
-const wrong = (where: string, text: string, expected: string) => usage(`${where} is "${text}", but ${expected}.`)
+const wrong = (where: string, text: string, expected: string) => usage(`${where} must be ${expected}, but is "${text}".`)
 
 export function readInt(text: string, where: string, min: number, max: number, what: string): number {
   const value = /^[+-]?\d{1,15}$/.test(text.trim()) ? Number(text) : Number.NaN
-  if (!(value >= min && value <= max)) throw wrong(where, text, `${what} is a whole number from ${min} to ${max}`)
+  if (!(value >= min && value <= max)) throw wrong(where, text, `${what} (an integer from ${min} to ${max})`)
   return value
 }
 
 export function readChoice<A extends string>(text: string, where: string, choices: ReadonlyArray<A>): A {
   const found = choices.find((choice) => choice === text.trim().toLowerCase())
   if (found === undefined) {
-    throw usage(`${where} is "${text}", but it is one of ${choices.join(", ")}.${didYouMean(text, choices)}`)
+    throw usage(`${where} must be one of ${choices.join(", ")}, but is "${text}".${didYouMean(text, choices)}`)
   }
   return found
 }
@@ -63,59 +63,62 @@ export function readSwitch(text: string, where: string): boolean {
   const word = text.trim().toLowerCase()
   if (["true", "1", "yes", "on"].includes(word)) return true
   if (["false", "0", "no", "off", ""].includes(word)) return false
-  throw wrong(where, text, "a switch is true or false")
+  throw wrong(where, text, "true or false")
 }
 
 const readText = (text: string, where: string, what: string): string => {
-  if (text.trim() === "") throw usage(`${where} is empty: give ${what}, or leave it out.`)
+  if (text.trim() === "") throw usage(`${where} is empty. Set it to ${what}, or omit it.`)
   return text.trim()
 }
 
-/** `host`, `host:port`, `[v6]` or `[v6]:port`. */
+/** Parses `host`, `host:port`, `[v6]` or `[v6]:port`. */
 export function readAddress(text: string, where: string): Advertised {
   const match = /^(?:\[([0-9a-fA-F:.%]+)\]|([^\s:/[\]]+))(?::(\d{1,5}))?$/.exec(text.trim())
   const host = match?.[1] ?? match?.[2]
   if (host === undefined) {
-    throw wrong(where, text, "an address is a name or an IP address with an optional port: broker.example.com:9092")
+    throw wrong(where, text, "a host name or an IP address with an optional port, such as broker.example.com:9092")
   }
   return match?.[3] === undefined
     ? { host }
-    : { host, port: readInt(match[3], `the port of ${where}`, 1, 65_535, "a port") }
+    : { host, port: readInt(match[3], `The port of ${where}`, 1, 65_535, "a port") }
 }
 
-/** `1@host:9093`, several of them with commas in between. */
+/** Parses a comma-separated list of peers such as `1@host:9093`. */
 export function readPeers(text: string, where: string): ReadonlyArray<PeerSetting> {
   const peers = text.split(",").map((one): PeerSetting => {
     const match = /^\s*(\d{1,10})@(.+)$/.exec(one)
     const address = match === null ? undefined : readAddress(match[2]!, where)
     if (match === null || address?.port === undefined) {
-      throw wrong(where, one, "a peer is a node id and where that node listens for its peers: 1@host.example.com:9093")
+      throw wrong(where, one, "a node id and that node's peer address, such as 1@host.example.com:9093")
     }
     return {
-      node: readInt(match[1]!, `the node id of ${where}`, 0, 2_147_483_647, "a node id"),
+      node: readInt(match[1]!, `The node id of ${where}`, 0, 2_147_483_647, "a node id"),
       host: address.host,
       port: address.port
     }
   })
   const twice = peers.find(({ node }, i) => peers.findIndex((other) => other.node === node) !== i)
-  if (twice !== undefined) throw usage(`${where} names node ${twice.node} twice: give each node once.`)
+  if (twice !== undefined) throw usage(`${where} lists node ${twice.node} twice. List each node once.`)
   return peers
 }
 
-/** Of a server: paths are put behind it. */
+/** Parses the base URL of a server, to which paths are appended. */
 function readUrl(text: string, where: string): string {
   const url = URL.parse(text.trim())
   if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "" || url.hash !== "") {
     throw wrong(
       where,
       text.replace(/^(\w+:\/\/)?.*@/s, "$1(hidden)@").replace(/\?.*/s, "?(hidden)"),
-      "it begins with http:// or https:// and a host: http://127.0.0.1:4318"
+      "an http:// or https:// URL without a query, such as http://127.0.0.1:4318"
     )
   }
   return url.href.replace(/\/+$/, "")
 }
 
-/** What a weaker source has said of the one listener, or by Kafka's keys, has no meaning beside this. */
+/**
+ * Clears the default listener and Kafka's listener configs from lower-precedence sources, because `--listener` replaces
+ * them.
+ */
 function oneAddressNoMore(draft: Draft): void {
   delete draft.kafkaPort
   delete draft.advertised
@@ -134,7 +137,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "data-dir",
     value: "DIR",
-    doc: "Directory of everything that is durable",
+    doc: "Directory for all persistent data",
     fallback: defaultNodeConfig.dataDir,
     show: (values) => values.dataDir,
     read: (text, where, draft) => {
@@ -144,7 +147,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "host",
     value: "ADDRESS",
-    doc: "Address to listen on; 0.0.0.0 is every interface",
+    doc: "Address to listen on; 0.0.0.0 means all interfaces",
     fallback: defaultNodeConfig.host,
     show: (values) => values.host,
     read: (text, where, draft) => {
@@ -154,7 +157,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "listener",
     value: "NAME=HOST:PORT",
-    doc: "Instead of one address several, each with a name; ,advertised=HOST:PORT and ,protocol=SASL_SSL may follow",
+    doc: "Named listener, instead of the default one; may be followed by ,advertised=HOST:PORT and ,protocol=SASL_SSL",
     repeated: true,
     show: ({ listeners }) => (listeners ?? []).map(listenerText).join(","),
     read: (text, where, draft) => {
@@ -165,7 +168,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "kafka-port",
     value: "PORT",
-    doc: "Port of the Kafka protocol; 0 is any free one",
+    doc: "Port for Kafka clients; 0 picks a free port",
     fallback: String(defaultNodeConfig.kafkaPort),
     show: (values) => String(values.kafkaPort),
     read: (text, where, draft) => {
@@ -175,7 +178,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "advertised-addr",
     value: "HOST[:PORT]",
-    doc: "Address that clients are told to connect to",
+    doc: "Address to advertise to clients",
     fallback: "the listening address",
     show: ({ advertised }) =>
       advertised === undefined ? "" : `${advertised.host}${advertised.port === undefined ? "" : `:${advertised.port}`}`,
@@ -186,7 +189,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "tls-cert",
     value: "FILE",
-    doc: "What listeners with TLS show: the certificate, those up to its authority, and the key (PEM); read again when it changes",
+    doc: "PEM file with the certificate chain and private key for TLS listeners; reloaded when it changes",
     show: (values) => values.broker.get("ssl.keystore.location") ?? "",
     read: (text, where, draft) => {
       draft.broker.set("ssl.keystore.location", readText(text, where, "a file"))
@@ -195,7 +198,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "tls-key",
     value: "FILE",
-    doc: "The key, where it has a file of its own",
+    doc: "PEM file with the private key, if it is not in --tls-cert",
     show: ({ tlsKeyFile }) => tlsKeyFile ?? "",
     read: (text, where, draft) => {
       draft.tlsKeyFile = readText(text, where, "a file")
@@ -204,7 +207,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "tls-client-ca",
     value: "FILE",
-    doc: "Clients must show a certificate of these authorities (PEM), which says who they are",
+    doc: "PEM file with trusted CAs; clients must authenticate with a certificate from one of them (mTLS)",
     show: (values) => values.broker.get("ssl.truststore.location") ?? "",
     read: (text, where, draft) => {
       draft.broker.set("ssl.truststore.location", readText(text, where, "a file"))
@@ -214,7 +217,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "node-id",
     value: "N",
-    doc: "Id of this broker in Metadata",
+    doc: "Id of this broker",
     fallback: String(defaultNodeConfig.nodeId),
     show: (values) => String(values.nodeId),
     read: (text, where, draft) => {
@@ -224,10 +227,10 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "cluster-id",
     value: "ID",
-    doc: "Id of the cluster, the same on all nodes; without it a new cluster generates one",
+    doc: "Id of the cluster, the same on all nodes; by default a new cluster generates one",
     show: ({ clusterId }) => clusterId ?? "",
     read: (text, where, draft) => {
-      // Kafka takes any text too, not only a UUID.
+      // Kafka also accepts any text, not only a UUID.
       if (!/^\P{C}{1,255}$/u.test(text.trim())) throw usage(`${where} must have 1 to 255 printable characters.`)
       draft.clusterId = text.trim()
     }
@@ -235,7 +238,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "peer",
     value: "N@HOST:PORT",
-    doc: "A node of the cluster and where it listens for the others; once for each, this one included",
+    doc: "Id and peer address of a cluster node; repeat for every node, including this one",
     repeated: true,
     show: ({ peers }) => (peers ?? []).map(({ node, host, port }) => `${node}@${host}:${port}`).join(", "),
     read: (text, where, draft) => {
@@ -246,7 +249,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
     name: "peer-port",
     value: "PORT",
     doc: "Port on which this node listens for its peers",
-    fallback: "the one of --peer",
+    fallback: "this node's port in --peer",
     show: ({ peerPort }) => (peerPort === undefined ? "" : String(peerPort)),
     read: (text, where, draft) => {
       draft.peerPort = readInt(text, where, 0, 65_535, "a port")
@@ -255,7 +258,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "cluster-secret-file",
     value: "FILE",
-    doc: "What the nodes of a cluster prove to each other; needed beyond loopback, with logins or with ACLs",
+    doc: "File with the secret that nodes use to authenticate each other; required beyond loopback, with SASL or " + "with ACLs",
     show: ({ clusterSecret }) => (clusterSecret === undefined ? "" : "(hidden)"),
     read: (text, where, draft) => {
       draft.clusterSecretFile = readText(text, where, "a file")
@@ -264,7 +267,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "previous-cluster-secret-file",
     value: "FILE",
-    doc: "Also accepted while the cluster changes its secret; none if the cluster had no secret",
+    doc: "File with the old secret, also accepted while the secret is rotated; none if the cluster had no secret",
     show: ({ previousClusterSecret: secret }) => (secret instanceof Uint8Array ? "(hidden)" : (secret ?? "")),
     read: (text, where, draft) => {
       draft.previousClusterSecretFile = readText(text, where, "a file, or none")
@@ -273,18 +276,18 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-port",
     value: "PORT",
-    doc: "Port for operators: traces, metrics, health; 0 is any free one, off is none",
+    doc: "Port for the console, admin API, metrics and health checks; 0 picks a free port, off disables it",
     fallback: String(DEFAULT_ADMIN.port),
     show: ({ admin = DEFAULT_ADMIN }) => (admin === "off" ? admin : String(admin.port)),
     read: (text, where, draft) => {
       const isOff = text.trim().toLowerCase() === "off"
-      draft.adminPort = isOff ? "off" : readInt(text, where, 0, 65_535, "off, or a port:")
+      draft.adminPort = isOff ? "off" : readInt(text, where, 0, 65_535, "off or a port")
     }
   },
   {
     name: "admin-host",
     value: "ADDRESS",
-    doc: "Address of that port; beyond this machine it needs a key",
+    doc: "Address of the admin port; any address but loopback requires --admin-key-file",
     fallback: DEFAULT_ADMIN.host,
     show: ({ admin = DEFAULT_ADMIN }) => (admin === "off" ? "" : admin.host),
     read: (text, where, draft) => {
@@ -294,7 +297,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-key-file",
     value: "FILE",
-    doc: "What operators have to show: any text without blanks",
+    doc: "File with the bearer token for the admin port: any text without spaces",
     show: ({ admin }) => (typeof admin === "object" && admin.key !== undefined ? "(hidden)" : ""),
     read: (text, where, draft) => {
       draft.adminKeyFile = readText(text, where, "a file")
@@ -303,7 +306,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "otlp-url",
     value: "URL",
-    doc: "Collector of OpenTelemetry that is sent metrics and traces, such as http://127.0.0.1:4318",
+    doc: "OpenTelemetry collector to export metrics and traces to, such as http://127.0.0.1:4318",
     show: ({ otlpUrl }) => otlpUrl ?? "",
     read: (text, where, draft) => {
       draft.otlpUrl = readUrl(text, where)
@@ -312,35 +315,35 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "otlp-sample",
     value: "SHARE",
-    doc: "Share of all requests that the collector gets beside the slow and the failed, such as 0.01",
+    doc: "Fraction of all requests to export as traces, in addition to slow and failed ones, such as 0.01",
     fallback: "0",
     show: ({ otlpSample }) => String(otlpSample ?? 0),
     read: (text, where, draft) => {
       const share = Number(text)
       if (!(share >= 0 && share <= 1))
-        throw usage(`${where} is "${text}", but it is a share from 0 to 1, such as 0.01.`)
+        throw usage(`${where} must be a fraction from 0 to 1, such as 0.01, but is "${text}".`)
       draft.otlpSample = share
     }
   },
   {
     name: "default-partitions",
     value: "N",
-    doc: "Partitions of a topic created without a count",
+    doc: "Default number of partitions for a new topic",
     fallback: "1",
     show: (values) => values.broker.get("num.partitions") ?? "1",
     read: (text, where, draft) => {
-      draft.broker.set("num.partitions", String(readInt(text, where, 1, 100_000, "a count of partitions")))
+      draft.broker.set("num.partitions", String(readInt(text, where, 1, 100_000, "a number of partitions")))
     }
   },
   {
     name: "ephemeral",
-    doc: "Keep everything in memory; nothing survives the process",
+    doc: "Keep all data in memory; it is lost when the process exits",
     show: (values) => String(values.durability === "ephemeral"),
     read: durabilitySwitch("ephemeral")
   },
   {
     name: "unsafe-no-fsync",
-    doc: "Acknowledge before the disk has the data; a power cut loses it",
+    doc: "Acknowledge writes without fsync; a power loss can lose them",
     show: (values) => String(values.durability === "unsafe-no-fsync"),
     read: durabilitySwitch("unsafe-no-fsync")
   },
@@ -368,5 +371,5 @@ export const SETTINGS: ReadonlyArray<Setting> = [
 
 export const settingByName: ReadonlyMap<string, Setting> = new Map(SETTINGS.map((setting) => [setting.name, setting]))
 
-/** `data-dir` ↔ `CHRONIK_DATA_DIR`. */
+/** Returns the variable for a setting, such as `CHRONIK_DATA_DIR` for `data-dir`. */
 export const variableOf = (name: string): string => `CHRONIK_${name.toUpperCase().replaceAll("-", "_")}`

@@ -1,4 +1,7 @@
-/** The state of reading a node's settings from all sources. Problems are collected, so that one start reports all of them. */
+/**
+ * The state while a node's settings are resolved from all sources. Problems are collected, so that one start reports
+ * all of them.
+ */
 import type { Surroundings } from "@chronik-effect/core/config/ConfigProviders.ts"
 import * as Result from "effect/Result"
 import { CliFailure, usage } from "../CliFailure.ts"
@@ -6,12 +9,12 @@ import type { Draft } from "./Setting.ts"
 
 export interface Settling {
   readonly draft: Draft
-  /** For placeholders and JAAS files. */
+  /** Access to the environment and to files, for placeholders and JAAS files. */
   readonly surroundings: Surroundings
   readonly warnings: Array<string>
   /** The source of each value, by the name of the setting or of the broker config. */
   readonly origins: Map<string, string>
-  /** One sentence per rejected setting. Any entry fails the start. */
+  /** One message per rejected setting. Any entry fails the start. */
   readonly problems: Array<string>
 }
 
@@ -39,5 +42,5 @@ export function attempt({ problems }: Settling, step: () => void): void {
 
 export function throwProblems({ problems }: Settling): void {
   if (problems.length === 1) throw usage(problems[0]!)
-  if (problems.length > 1) throw usage(`${problems.length} settings are rejected:\n- ${problems.join("\n- ")}`)
+  if (problems.length > 1) throw usage(`${problems.length} settings are invalid:\n- ${problems.join("\n- ")}`)
 }

@@ -1,9 +1,10 @@
 /**
- * Where a node's settings come from, and which one wins: flag > `CHRONIK_*` > `KAFKA_*` (with `--kafka-env`) > file > default.
+ * Resolves a node's settings from their sources. The precedence is: flag > `CHRONIK_*` > `KAFKA_*` (with `--kafka-env`)
+ * > file > default.
  *
- * Each source is read into the same draft, the weakest first, so that the last writer wins. The file is TOML: the settings
- * by their names, and a table `[broker]` with Kafka's dotted names; or Kafka's own `server.properties`. Reading the file is the
- * caller's (`readFile`), so that this module is plain calls in tests.
+ * All sources are read into the same draft, lowest precedence first, so the last write wins. The file is either Kafka's
+ * `server.properties`, or TOML with the settings by name and a `[broker]` table for Kafka's broker configs. The caller
+ * supplies `readFile`, so tests need no file system.
  */
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
@@ -27,9 +28,11 @@ export type { SourceInput }
 
 export interface Settled {
   readonly values: NodeConfigValues
-  /** Things worth a line on the terminal that are no reason to stop: a variable that looks like a slip of the pen. */
+  /** Warnings that do not fail the start, such as a variable that looks like a typo. */
   readonly warnings: ReadonlyArray<string>
-  /** Who gave each value that is no default, by the setting's name or the broker config's: `--host`, a variable, a file. */
+  /**
+   * The source of each non-default value (a flag, a variable or a file), by the name of the setting or broker config.
+   */
   readonly origins: ReadonlyMap<string, string>
 }
 
@@ -39,7 +42,7 @@ const BROKER_VARIABLE_PREFIX = "CHRONIK_BROKER_"
 /** Variables that are not in `SETTINGS`. */
 const OTHER_VARIABLES = ["CHRONIK_CONFIG", "CHRONIK_KAFKA_ENV", "CHRONIK_BOOTSTRAP_SERVER", "CHRONIK_ADMIN"]
 
-/** Puts the three sources together. Throws a `CliFailure` that lists all rejected broker configs. */
+/** Combines all sources. Throws a `CliFailure` that lists all rejected broker configs. */
 export function settle(input: SourceInput): Settled {
   const settling = newSettling(input.env, (file) => readFile(file, input))
   applySources(input, settling)
@@ -81,7 +84,7 @@ function applySources(input: SourceInput, settling: Settling): void {
   else warnOfKafkaEnv(input, settling)
 }
 
-/** `~/data`: a shell does not resolve it behind "=" or in a file, and nobody means a directory called "~". */
+/** Expands `~/data`. A shell does not expand it after "=" or in a file, and a directory named "~" is never intended. */
 const atHome = (path: string, env: SourceInput["env"]): string => {
   const home = env.HOME ?? env.USERPROFILE
   return home !== undefined && /^~(?=$|[/\\])/.test(path) ? home + path.slice(1) : path
@@ -95,12 +98,13 @@ function applySetting(setting: Setting, text: string, where: string, origin: str
 function applyBroker(name: string, text: string, where: string, origin: string, settling: Settling): void {
   const { draft, origins } = settling
   if (origin === "--set" && isSecret(name)) {
-    throw usage(`--set shows ${name} to every user of this machine: put it into the file of --config.`)
+    throw usage(`--set would expose ${name} to every user of this host. Put it in the --config file instead.`)
   }
   attempt(settling, () => applyBrokerSetting(name, text, where, draft.broker))
   if (name === "listeners") {
     delete draft.listeners
-    // What a weaker source has said; of the same one it is a contradiction, which is found at the end.
+    // Drop a port from a lower-precedence source. A port from the same source is a conflict, which is reported at the
+    // end.
     if (!(origin === "--set" && origins.get("kafka-port") === "--kafka-port")) delete draft.kafkaPort
   }
   settling.origins.set(name, origin)
@@ -116,7 +120,7 @@ function applyFlags(flags: SourceInput["flags"], settling: Settling): void {
   for (const pair of flags.get("set") ?? []) {
     const equals = pair.indexOf("=")
     if (equals <= 0) {
-      throw usage(`--set is "${pair}", but it is a name and a value with "=" between: --set log.retention.ms=3600000.`)
+      throw usage(`--set must have the form name=value, such as log.retention.ms=3600000, but is "${pair}".`)
     }
     applyBroker(pair.slice(0, equals).trim(), pair.slice(equals + 1), "--set", "--set", settling)
   }
@@ -140,11 +144,11 @@ function applyEnvironment(env: SourceInput["env"], settling: Settling): void {
       applyBroker(brokerNameOfVariable(name, BROKER_VARIABLE_PREFIX), text, `The variable ${name}`, name, settling)
       continue
     }
-    // Not a refusal: other programs may have variables that begin like ours.
+    // Only a warning, because other programs may use variables with the same prefix.
     const meant = nearest(name, known)
     if (meant !== undefined) {
       settling.warnings.push(
-        `The variable ${name} means nothing to chronik-effect and is ignored. Did you mean ${meant}?`
+        `The variable ${name} is unknown and is ignored. Did you mean ${meant}?`
       )
     }
   }
@@ -166,7 +170,7 @@ function applyFile(path: string, text: string, settling: Settling): ReadonlyArra
     if (setting === undefined) {
       const known = [...settingByName.keys(), BROKER_TABLE]
       throw usage(
-        `The configuration file ${path} has the unknown key "${key}"${lineOf(text, key)}.${didYouMean(key, known)}${nearest(key, known) === undefined ? ` Known keys: ${known.join(", ")}. Kafka's own names go into the table [${BROKER_TABLE}].` : ""}`
+        `The configuration file ${path} has the unknown key ` + `"${key}"${lineOf(text, key)}.${didYouMean(key, known)}${nearest(key, known) === undefined ? ` Known keys: ${known.join(", ")}. Kafka's broker configs go in the [${BROKER_TABLE}] table.` : ""}`
       )
     }
     applySetting(setting, scalar(value, path, key), `"${key}" in ${path}${lineOf(text, key)}`, path, settling)
@@ -190,7 +194,7 @@ function parseFile(path: string, text: string): Record<string, unknown> {
 const isTable = (value: unknown): value is Record<string, unknown> =>
   typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Date)
 
-/** `log.retention.ms = 1` without quotes is nested tables in TOML: back to dotted names. */
+/** Flattens tables to dotted names, because TOML parses an unquoted `log.retention.ms = 1` as nested tables. */
 function* flatten(table: Record<string, unknown>, prefix: string): Generator<readonly [string, unknown]> {
   for (const [key, value] of Object.entries(table)) {
     if (isTable(value)) yield* flatten(value, `${prefix}${key}.`)
@@ -202,10 +206,10 @@ function scalar(value: unknown, path: string, key: string): string {
   if (typeof value === "string") return value
   if (typeof value === "number" || typeof value === "boolean" || typeof value === "bigint") return String(value)
   if (Array.isArray(value) && value.every((item) => typeof item !== "object")) return value.join(",")
-  throw usage(`"${key}" in ${path} is a table or a date, but it takes one value.`)
+  throw usage(`"${key}" in ${path} must be a single value, but is a table or a date.`)
 }
 
-/** ` (line 3)`: where a top-level key stands, for the reader's eye; nothing when it cannot be found. */
+/** Returns the location of a top-level key for messages, such as ` (line 3)`, or "" if it is not found. */
 function lineOf(text: string, key: string): string {
   const index = text.split("\n").findIndex((line) => {
     const head = line.trim().replace(/^\[+\s*/, "")
@@ -216,6 +220,6 @@ function lineOf(text: string, key: string): string {
 
 function refuseTwoModes(isOn: (name: string) => boolean, who: string): void {
   if (isOn("ephemeral") && isOn("unsafe-no-fsync")) {
-    throw usage(`${who} exclude each other: the first keeps nothing on disk, the second writes without waiting for it.`)
+    throw usage(`${who} are mutually exclusive: the first keeps nothing on disk, and the second writes to disk without fsync.`)
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The calls of the admin contract from a browser: plain JSON over the page's own origin, with the contract's types and none of its code.
+ * Admin calls from the browser: plain JSON to the page's own origin, using the admin API's types but none of its code.
  *
- * Where the node asks for a key, it is kept for as long as the browser's tab lives, and sent with each call.
+ * If the node requires an admin key, the key is kept for the lifetime of the browser tab and sent with each call.
  */
 import type { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { Rpc, RpcGroup, RpcSchema } from "effect/rpc"
@@ -19,7 +19,7 @@ export type Success<T extends CallTag> = Rpc.SuccessEncoded<Of<T>>
 export type Item<T extends StreamTag> =
   Of<T>["successSchema"] extends RpcSchema.Stream<infer A, infer _E> ? A["Encoded"] : never
 
-/** What a node says when it does not do what was asked: a sentence for people. */
+/** A failed call, with a message for the user. */
 export class CallError extends Error {
   readonly tag: string
   constructor(tag: string, message: string) {
@@ -32,7 +32,7 @@ const KEY = "chronik-admin-key"
 
 export const giveKey = (key: string): void => sessionStorage.setItem(KEY, key)
 
-const GONE = "This node does not answer. It may be down or paused; the page asks again by itself."
+const GONE = "This node is not responding. It may be down or paused. The page retries automatically."
 
 async function ask(tag: Tag, payload: unknown, signal: AbortSignal | undefined): Promise<Response> {
   const key = sessionStorage.getItem(KEY)
@@ -58,8 +58,8 @@ function refusalOf(status: number, text: string): CallError {
     const { _tag, message } = JSON.parse(text) as { readonly _tag: string; readonly message: string }
     return new CallError(_tag, message)
   } catch {
-    // Something between the page and the node has answered.
-    return new CallError("Gone", `Status ${status} came instead of an answer of the node.`)
+    // The response came from a proxy between the page and the node.
+    return new CallError("Gone", `Received HTTP status ${status} instead of a response from the node.`)
   }
 }
 
@@ -72,7 +72,10 @@ export async function call<T extends CallTag>(
   return (await response.json()) as Success<T>
 }
 
-/** The values as they come, all that came at once together. Ends with the stream, or when `signal` says so. */
+/**
+ * Follows a stream, and passes on the values that arrive together in one call. Ends with the stream, or when `signal`
+ * aborts.
+ */
 export async function follow<T extends StreamTag>(
   tag: T,
   payload: Payload<T>,

@@ -1,4 +1,4 @@
-/** Calls as hooks: what is asked again and again while somebody looks, and streams that end with the component. */
+/** Hooks for admin calls: polling while the page is visible, and streams that end with the component. */
 import { useCallback, useEffect, useRef, useState } from "preact/hooks"
 import {
   CallError,
@@ -12,7 +12,7 @@ import {
 } from "./Calls.ts"
 
 export interface Answer<A> {
-  /** The last answer, also while the next one is awaited or failed. */
+  /** The last result. It is kept while the next call is pending, and if that call fails. */
   readonly value: A | undefined
   readonly error: CallError | undefined
   readonly refresh: () => void
@@ -23,12 +23,14 @@ const RETRY_MS = 2_000
 export const errorOf = (error: unknown): CallError =>
   error instanceof CallError ? error : new CallError("Defect", String(error))
 
-/** Asks at once, when the payload changes, and each `everyMs`; not while the page is hidden. */
+/**
+ * Makes the call at once, whenever the payload changes, and every `everyMs`. Polling pauses while the page is hidden.
+ */
 export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?: number): Answer<Success<T>> {
   const [state, setState] = useState<{ value?: Success<T>; error?: CallError }>({})
   const [round, setRound] = useState(0)
   const text = JSON.stringify(payload)
-  // The text stands for the payload, and a new round asks again.
+  // The effect depends on the payload's JSON text. Incrementing `round` repeats the call.
   useEffect(() => {
     const ended = new AbortController()
     let timer: number | undefined
@@ -61,13 +63,13 @@ export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?
 }
 
 export interface Followed<A> {
-  /** The newest first. */
+  /** Newest first. */
   readonly items: ReadonlyArray<A>
   readonly state: "open" | "ended"
   readonly error: CallError | undefined
 }
 
-/** Follows a stream and keeps its newest `keep` values. Undefined as payload: none. */
+/** Follows a stream and keeps its newest `keep` values. An undefined payload starts no stream. */
 export function useStream<T extends StreamTag>(
   tag: T,
   payload: Payload<T> | undefined,
@@ -82,7 +84,7 @@ export function useStream<T extends StreamTag>(
     let frame: number | undefined
     waiting.current = []
     setFollowed({ items: [], state: "open", error: undefined })
-    // However many come, the page is drawn once a frame.
+    // Rendering is batched, however fast values arrive.
     const draw = () => {
       frame = undefined
       const fresh = waiting.current.reverse()
@@ -109,7 +111,7 @@ export function useStream<T extends StreamTag>(
   return followed
 }
 
-/** An order with its way: whether it is under way, and what was said against it. */
+/** Runs a user action, and tracks whether it is in progress and its error. */
 export function useOrder(): {
   readonly busy: boolean
   readonly error: CallError | undefined

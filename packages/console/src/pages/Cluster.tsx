@@ -1,4 +1,4 @@
-/** The cluster at a glance: whether all is well, who is there, how much goes through, and what happened last. */
+/** The cluster overview page: health, nodes, throughput and recent events. */
 import type { Success } from "../api/Calls.ts"
 import { useCall, useStream } from "../api/Hooks.ts"
 import { hrefOf } from "../Place.ts"
@@ -12,7 +12,7 @@ const EVENTS = 100
 
 type ClusterView = Success<"Cluster">
 
-/** The whole state in a sentence. */
+/** Summarizes the cluster's health in one line. */
 function stateOf(view: ClusterView): readonly [well: boolean, text: string] {
   const { healthy, nodes, partitions, problems = [], trouble, troubleLeftOut } = view
   const leaderless = trouble.filter(({ leader }) => leader === -1).length
@@ -23,11 +23,11 @@ function stateOf(view: ClusterView): readonly [well: boolean, text: string] {
   if (rejecting > 0) return [false, `${many(rejecting, "partition rejects", "partitions reject")} writes`]
   if (sick !== undefined) return [false, `Node ${sick.node} has a problem: ${sick.kind}`]
   if (gone.length > 0)
-    return [false, `${gone.map(({ node }) => `Node ${node}`).join(", ")} ${gone.length === 1 ? "is" : "are"} silent`]
+    return [false, `${gone.map(({ node }) => `Node ${node}`).join(", ")} ${gone.length === 1 ? "is" : "are"} down`]
   const behind = trouble.length + troubleLeftOut
-  if (behind > 0) return [false, `${many(behind, "partition has", "partitions have")} a replica that is behind`]
+  if (behind > 0) return [false, `${many(behind, "partition is", "partitions are")} under-replicated`]
   if (healthy === false) return [false, "The cluster is electing leaders"]
-  return [true, partitions === 0 ? "Ready for the first topic" : "All partitions are led and in sync"]
+  return [true, partitions === 0 ? "Ready for the first topic" : "All partitions are online and in sync"]
 }
 
 export function ClusterPage() {
@@ -43,8 +43,8 @@ export function ClusterPage() {
         <p class="soft">
           {many(value.nodes.length, "node")}, {many(value.topics, "topic")}, {many(value.partitions, "partition")};{" "}
           {value.controller === -1
-            ? "nobody leads the metadata for now"
-            : `node ${value.controller} leads the metadata`}
+            ? "no controller"
+            : `node ${value.controller} is the controller`}
         </p>
       </header>
       <Problem error={error} />
@@ -56,9 +56,9 @@ export function ClusterPage() {
             <thead>
               <tr>
                 <th>Node</th>
-                <th>Clients connect to</th>
+                <th>Address</th>
                 <th>State</th>
-                <th class="number">Leads</th>
+                <th class="number">Leaders</th>
                 <th class="number">Replicas</th>
                 <th>Rack</th>
                 <th />
@@ -69,7 +69,7 @@ export function ClusterPage() {
                 <tr key={node.node}>
                   <th scope="row">{node.node}</th>
                   <td class="code">{`${node.host}:${node.port}`}</td>
-                  <td class={node.alive ? "good" : "bad"}>{node.alive ? "alive" : "silent"}</td>
+                  <td class={node.alive ? "good" : "bad"}>{node.alive ? "up" : "down"}</td>
                   <td class="number">{count(node.leads)}</td>
                   <td class="number">{count(node.replicas)}</td>
                   <td>{node.rack ?? "–"}</td>
@@ -120,7 +120,7 @@ function Trouble({ view: { trouble, troubleLeftOut } }: { readonly view: Cluster
   const more = trouble.length - Math.min(trouble.length, TROUBLE_SHOWN) + troubleLeftOut
   return (
     <section>
-      <h2>Partitions in trouble</h2>
+      <h2>Unhealthy partitions</h2>
       <div class="wide">
         <table>
           <thead>
@@ -129,7 +129,7 @@ function Trouble({ view: { trouble, troubleLeftOut } }: { readonly view: Cluster
               <th>State</th>
               <th>Leader</th>
               <th>In sync</th>
-              <th>Behind or gone</th>
+              <th>Out of sync</th>
             </tr>
           </thead>
           <tbody>
@@ -139,8 +139,8 @@ function Trouble({ view: { trouble, troubleLeftOut } }: { readonly view: Cluster
                   <a data-row href={hrefOf("topics", topic, "partitions")} class="code">{`${topic}-${partition}`}</a>
                 </td>
                 <td class={rejectsWrites ? "bad" : "warn"}>{rejectsWrites ? "rejects writes" : "under-replicated"}</td>
-                <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "nobody" : leader}</td>
-                <td>{inSync.join(", ") || "nobody"}</td>
+                <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "none" : leader}</td>
+                <td>{inSync.join(", ") || "none"}</td>
                 <td class="warn">{behind.join(", ")}</td>
               </tr>
             ))}
@@ -158,11 +158,11 @@ function Happened() {
   const { items, error } = useStream("Events", EVERYTHING, EVENTS)
   return (
     <section>
-      <h2>What happened</h2>
+      <h2>Events</h2>
       <Problem error={error} />
       {items.length === 0 ? (
         <Empty>
-          Nothing worth a line yet. Elections, rebalances, slow requests and restarts appear here as they happen.
+          No events yet. Elections, rebalances, slow requests and restarts appear here as they happen.
         </Empty>
       ) : (
         <ol class="events">

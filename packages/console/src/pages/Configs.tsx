@@ -1,4 +1,4 @@
-/** Configs by Kafka's names: what is in force, where it comes from, and another value for it. */
+/** The configs page: the effective value and the source of each config, and a dialog to change it. */
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useCall, useOrder } from "../api/Hooks.ts"
@@ -18,9 +18,9 @@ export function ConfigsPage() {
       <header class="line">
         <div>
           <h1>Configs</h1>
-          <p class="soft">Of brokers. Those of a topic are on its page.</p>
+          <p class="soft">Broker configs. Topic configs are on each topic's page.</p>
         </div>
-        <Choice label="Whose" value={name ?? ""} options={[...nodes, ["", "Set for all brokers"]]} onValue={setName} />
+        <Choice label="Broker" value={name ?? ""} options={[...nodes, ["", "Defaults for all brokers"]]} onValue={setName} />
       </header>
       {name !== undefined && <ConfigTable key={name} kind="broker" name={name} />}
     </>
@@ -45,7 +45,7 @@ export function ConfigTable({ kind, name }: TableProps) {
       <Problem error={error} />
       {shown === undefined && error === undefined && <Waiting />}
       {shown?.length === 0 && (
-        <Empty>{search === "" ? "Nothing is set here." : `No config has “${search}” in its name.`}</Empty>
+        <Empty>{search === "" ? "No configs are set." : `No config has “${search}” in its name.`}</Empty>
       )}
       {shown !== undefined && shown.length > 0 && (
         <div class="wide">
@@ -54,7 +54,7 @@ export function ConfigTable({ kind, name }: TableProps) {
               <tr>
                 <th>Config</th>
                 <th>Value</th>
-                <th>From</th>
+                <th>Source</th>
                 <th />
               </tr>
             </thead>
@@ -64,7 +64,7 @@ export function ConfigTable({ kind, name }: TableProps) {
                   <td class="code" title={config.doc ?? undefined}>
                     {config.name}
                   </td>
-                  <td class="code config">{config.value ?? "secret"}</td>
+                  <td class="code config">{config.value ?? (config.type === "password" ? "(hidden)" : "(not set)")}</td>
                   <td class={config.source === "default" ? "soft" : ""}>{config.source}</td>
                   <td class="actions">
                     {!config.readOnly && (
@@ -121,7 +121,7 @@ function Edit({ kind, name, config, onDone, onClose }: EditProps) {
       <Field label={`Value (${config.type})`} value={value} onValue={setValue} isFirst />
       {isOwn && (
         <button type="button" class="quiet" onClick={() => alter({ reset: [config.name] })}>
-          Back to what it is without this
+          Reset to default
         </button>
       )}
     </Dialog>

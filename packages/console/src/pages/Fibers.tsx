@@ -1,4 +1,4 @@
-/** The node's supervision tree as it lives: who runs, who waits for what, who was started again. */
+/** The fibers page: the node's live supervision tree, with each fiber's state and restarts. */
 import { useState } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
@@ -19,12 +19,12 @@ export function FibersPage() {
     <>
       <header>
         <h1>Fibers</h1>
-        <p class="soft">What this node is made of, and what each part does at the moment.</p>
+        <p class="soft">The long-lived tasks of this node, and what each is doing now.</p>
       </header>
       <Bar>
         <Search label="Search fibers" value={search} onValue={setSearch} />
         {value !== undefined && value.leftOut > 0 && (
-          <span class="soft">{count(value.leftOut)} quiet ones are not shown</span>
+          <span class="soft">{count(value.leftOut)} idle fibers are not shown</span>
         )}
       </Bar>
       <Problem error={error} />
@@ -34,7 +34,7 @@ export function FibersPage() {
 }
 
 function Parts({ view: { parts, fibers } }: { readonly view: View }) {
-  if (fibers.length === 0) return <Empty>No fiber has that in its name.</Empty>
+  if (fibers.length === 0) return <Empty>No fiber matches the search.</Empty>
   const shown = parts.filter(({ part }) => fibers.some((fiber) => fiber.part === part))
   return (
     <div class="fibers">
@@ -55,7 +55,7 @@ function Parts({ view: { parts, fibers } }: { readonly view: View }) {
   )
 }
 
-/** In the order of their ids, so that nothing jumps; below the fiber that started them, where that is shown, too. */
+/** Renders fibers in id order, so that rows do not jump. A fiber is nested under its parent if the parent is shown. */
 function Branch({ fibers }: { readonly fibers: ReadonlyArray<Fiber> }) {
   const names = new Set(fibers.map(({ name }) => name))
   const under = (parent: string | null) =>
@@ -88,14 +88,14 @@ function Line({ fiber }: { readonly fiber: Fiber }) {
     <div class="fiber">
       <span class="code">{name}</span>
       <span class={TONES[status]}>
-        {status === "waiting" && waitsFor !== null ? `waits for ${waitsFor}` : status}
+        {status === "waiting" && waitsFor !== null ? `waiting for ${waitsFor}` : status}
         <small> {span(sinceMs)}</small>
       </span>
       {mailbox !== null && mailbox > 0 && <span>{many(mailbox, "message")}</span>}
       {restarts > 0 && <span class="warn">{many(restarts, "restart")}</span>}
       {lastFailure !== null && (
         <details>
-          <summary>why, {span(lastFailure.agoMs)} ago</summary>
+          <summary>failed {span(lastFailure.agoMs)} ago</summary>
           <pre>{lastFailure.cause}</pre>
         </details>
       )}

@@ -1,4 +1,4 @@
-/** One consumer group: how far behind it is and was, who reads what, and where it goes on. */
+/** The page of one consumer group: its lag over time, its offsets and its members. */
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useCall, useOrder } from "../api/Hooks.ts"
@@ -43,8 +43,8 @@ export function GroupPage({ group }: { readonly group: string }) {
       </header>
       <Problem error={error} />
       <section>
-        <h2>{lag === 0 ? "It has read everything" : `${many(lag, "record")} behind`}</h2>
-        <Chart points={points} label="Records behind, over time" text={count} />
+        <h2>{lag === 0 ? "No lag" : `Lag: ${many(lag, "record")}`}</h2>
+        <Chart points={points} label="Lag over time" text={count} />
       </section>
       <Positions view={value} />
       <Members view={value} />
@@ -54,7 +54,7 @@ export function GroupPage({ group }: { readonly group: string }) {
   )
 }
 
-/** When this answer was first seen. */
+/** Returns the time at which this result was first seen. */
 function useMomentOf(value: unknown): number {
   const [moments] = useState(() => new WeakMap<object, number>())
   if (typeof value !== "object" || value === null) return 0
@@ -66,10 +66,10 @@ function useMomentOf(value: unknown): number {
 }
 
 function Positions({ view: { positions } }: { readonly view: GroupView }) {
-  if (positions.length === 0) return <Empty>It has committed nothing yet.</Empty>
+  if (positions.length === 0) return <Empty>The group has no committed offsets yet.</Empty>
   return (
     <section>
-      <h2>Where it is</h2>
+      <h2>Offsets</h2>
       <div class="wide">
         <table>
           <thead>
@@ -77,8 +77,8 @@ function Positions({ view: { positions } }: { readonly view: GroupView }) {
               <th>Partition</th>
               <th class="number">Committed</th>
               <th class="number">End</th>
-              <th class="number">Behind</th>
-              <th>Read by</th>
+              <th class="number">Lag</th>
+              <th>Member</th>
             </tr>
           </thead>
           <tbody>
@@ -87,10 +87,10 @@ function Positions({ view: { positions } }: { readonly view: GroupView }) {
                 <td>
                   <a data-row class="code" href={hrefOf("topics", topic)}>{`${topic}-${partition}`}</a>
                 </td>
-                <td class="number">{committed === null ? "nothing" : count(committed)}</td>
+                <td class="number">{committed === null ? "none" : count(committed)}</td>
                 <td class="number">{count(end)}</td>
                 <td class={lag === 0 ? "number soft" : "number"}>{lag === null ? "–" : count(lag)}</td>
-                <td class="code">{member ?? "nobody"}</td>
+                <td class="code">{member ?? "none"}</td>
               </tr>
             ))}
           </tbody>
@@ -111,7 +111,7 @@ function Members({ view: { members } }: { readonly view: GroupView }) {
             <tr>
               <th>Member</th>
               <th>Client</th>
-              <th>From</th>
+              <th>Host</th>
               <th class="number">Partitions</th>
             </tr>
           </thead>
@@ -149,7 +149,7 @@ function DeleteGroup({ group, onClose }: { readonly group: string; readonly onCl
       onAction={remove}
       onClose={onClose}
     >
-      <p>What it has committed is forgotten: whoever consumes under this name again begins anew.</p>
+      <p>This deletes the group's committed offsets. Consumers that use this group id again will start from scratch.</p>
     </Dialog>
   )
 }

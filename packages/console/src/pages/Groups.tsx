@@ -1,4 +1,4 @@
-/** All consumer groups, with how far each is behind. */
+/** The groups page: all consumer groups, with their lag. */
 import { useMemo, useState } from "preact/hooks"
 import { useCall } from "../api/Hooks.ts"
 import { hrefOf } from "../Place.ts"
@@ -15,7 +15,7 @@ export function GroupsPage() {
   const [search, setSearch] = useState("")
   const [limit, setLimit] = useState(STEP)
   const { value, error } = useCall("Groups", { search, limit }, EVERY_MS)
-  // How far each is behind takes longer to find out, and comes a moment later.
+  // Lag takes longer to compute, so it is loaded by a separate call.
   const lags = useCall("Groups", { search, limit, lag: true }, EVERY_MS).value?.groups
   const lagOf = useMemo(() => new Map(lags?.map(({ group, lag }) => [group, lag])), [lags])
   return (
@@ -30,7 +30,7 @@ export function GroupsPage() {
       <Problem error={error} />
       {value === undefined && error === undefined && <Waiting />}
       {value?.groups.length === 0 && (
-        <Empty>{search === "" ? "Nobody consumes in a group yet." : `No group has “${search}” in its name.`}</Empty>
+        <Empty>{search === "" ? "No consumer groups yet." : `No group has “${search}” in its name.`}</Empty>
       )}
       {value !== undefined && value.groups.length > 0 && (
         <div class="wide">
@@ -40,7 +40,7 @@ export function GroupsPage() {
                 <th>Group</th>
                 <th>State</th>
                 <th>Protocol</th>
-                <th class="number">Records behind</th>
+                <th class="number">Lag</th>
               </tr>
             </thead>
             <tbody>

@@ -1,4 +1,4 @@
-/** A record by hand. The dialog stays open for the next one. */
+/** The dialog for producing a record. It stays open for the next record. */
 import { useState } from "preact/hooks"
 import { call } from "../api/Calls.ts"
 import { useOrder } from "../api/Hooks.ts"
@@ -40,7 +40,7 @@ export function Produce({ topic, partitions, onClose }: Props) {
         ...(partition === "" ? {} : { partition: Number(partition) })
       }
       const [place] = await call("Produce", { topic, records: [record] })
-      setDone(`Committed as offset ${place!.offset} of partition ${place!.partition}.`)
+      setDone(`Committed at offset ${place!.offset} of partition ${place!.partition}.`)
     })
   return (
     <Dialog
@@ -55,15 +55,15 @@ export function Produce({ topic, partitions, onClose }: Props) {
       <div class="pair">
         <Field label="Key" value={key} onValue={setKey} hint="none" />
         {partitions > 1 && (
-          <Field label="Partition" type="number" value={partition} onValue={setPartition} hint="that of the key" />
+          <Field label="Partition" type="number" value={partition} onValue={setPartition} hint="chosen by key" />
         )}
       </div>
       <Field label="Value" rows={6} value={value} onValue={setValue} isFirst disabled={isNull} />
       <label class="check">
         <input type="checkbox" checked={isNull} onChange={(event) => setNull(event.currentTarget.checked)} />
-        No value: deletes the key in a compacted topic
+        Null value (deletes the key in a compacted topic)
       </label>
-      <Field label="Headers, one a line" rows={2} value={headers} onValue={setHeaders} hint="name: value" />
+      <Field label="Headers, one per line" rows={2} value={headers} onValue={setHeaders} hint="name: value" />
       <p class="good" role="status">
         {done}
       </p>

@@ -1,7 +1,7 @@
 /**
- * The records of a topic: live, searched, or from a place on.
+ * The record browser of a topic: live tail, search, and reading from a start position.
  *
- * What is in a record is text for this page: it is put into text nodes and nowhere else.
+ * Record contents are untrusted, so they are rendered only as text nodes.
  */
 import { useMemo, useState } from "preact/hooks"
 import type { Item, Payload } from "../api/Calls.ts"
@@ -11,11 +11,11 @@ import { Empty, Problem } from "../parts/Notes.tsx"
 import { bytes, clock, many } from "../Words.ts"
 
 const KEPT = 500
-/** Of each partition: shown before what comes, and looked through where something is searched. */
+/** Per partition in live mode: the number of earlier records to show, and the number to scan when searching. */
 const BEFORE = 50
 const SEARCHED = 100_000
 const VALUE_BYTES_MAX = 64 * 1024
-/** Of a value, in its row. */
+/** The number of characters of a value that its row shows. */
 const PREVIEW = 400
 
 type RecordItem = Item<"Records">
@@ -47,7 +47,7 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
   const [partition, setPartition] = useState("")
   const payload = useMemo(() => payloadOf(topic, begin, search, partition), [topic, begin, search, partition])
   const { items, state, error } = useStream("Records", payload, KEPT)
-  // Live the newest is on top; whoever begins somewhere reads on from there.
+  // Live mode shows the newest record first. The other modes show records in order from the start position.
   const shown = begin === "live" ? items : items.toReversed()
   const choices = [
     ["", "All partitions"] as const,
@@ -57,7 +57,7 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
     <>
       <Bar>
         <Search label="Search keys, values and headers" value={search} onValue={setSearch} />
-        <Choice label="Where to begin" value={begin} options={BEGINS} onValue={setBegin} />
+        <Choice label="Start position" value={begin} options={BEGINS} onValue={setBegin} />
         {partitions > 1 && <Choice label="Partition" value={partition} options={choices} onValue={setPartition} />}
         <span class="soft" role="status">
           {begin === "live" && state === "open" ? <span class="live">live</span> : many(items.length, "record")}
@@ -74,7 +74,7 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
         </ol>
       )}
       {begin !== "live" && items.length === KEPT && (
-        <p class="soft">These are the first {KEPT}. Search, or choose a partition, to see others.</p>
+        <p class="soft">Showing the first {KEPT}. Search or select a partition to see other records.</p>
       )}
     </>
   )
@@ -90,9 +90,9 @@ function Nothing({
   readonly isLive: boolean
 }) {
   if (search !== "")
-    return <Empty>{isOpen ? `Looking for “${search}”; nothing yet.` : `No record has “${search}”.`}</Empty>
-  if (isLive) return <Empty>No records yet. The next one appears here the moment it is committed.</Empty>
-  return <Empty>{isOpen ? "Reading…" : "No records from there on."}</Empty>
+    return <Empty>{isOpen ? `Searching for “${search}”. No matches yet.` : `No record contains “${search}”.`}</Empty>
+  if (isLive) return <Empty>No records yet. New records appear here as soon as they are committed.</Empty>
+  return <Empty>{isOpen ? "Reading…" : "No records from this position on."}</Empty>
 }
 
 const textOf = (record: RecordItem, part: "key" | "value"): string => {
@@ -112,7 +112,7 @@ function Row({ record }: { readonly record: RecordItem }) {
           {record.key === null ? "–" : textOf(record, "key")}
         </span>
         <span class={record.value === null || isBinary ? "value none" : "value"}>
-          {isBinary ? `${bytes(record.valueBytes)} that are no text` : textOf(record, "value").slice(0, PREVIEW)}
+          {isBinary ? `binary, ${bytes(record.valueBytes)}` : textOf(record, "value").slice(0, PREVIEW)}
         </span>
       </button>
       {isOpen && <Whole record={record} />}
@@ -120,7 +120,7 @@ function Row({ record }: { readonly record: RecordItem }) {
   )
 }
 
-/** JSON is laid out; everything else stays as it is. */
+/** Pretty-prints JSON, and leaves other text unchanged. */
 const laidOut = (text: string): string => {
   if (!/^\s*[[{]/.test(text)) return text
   try {
@@ -130,7 +130,7 @@ const laidOut = (text: string): string => {
   }
 }
 
-/** A number that JavaScript cannot hold would be shown as another one. */
+/** Pretty-printing would round numbers that are too large for JavaScript. */
 const hasLargeNumbers = (text: string): boolean => /\d{16}/.test(text)
 
 function Whole({ record }: { readonly record: RecordItem }) {

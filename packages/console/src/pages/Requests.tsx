@@ -1,4 +1,4 @@
-/** Requests as waterfalls: the slowest, the failed or the last, and what took the time. */
+/** The requests page: traces of the slowest, failed or most recent requests, as waterfalls. */
 import { useState } from "preact/hooks"
 import { useCall, useStream } from "../api/Hooks.ts"
 import { Bar, Choice } from "../parts/Fields.tsx"
@@ -12,10 +12,10 @@ const SHOWN = 50
 type Order = "slowest" | "failed" | "last" | "live"
 
 const ORDERS = [
-  ["slowest", "Slowest of the last hour"],
+  ["slowest", "Slowest in the last hour"],
   ["failed", "Failed in the last hour"],
-  ["last", "The last ones"],
-  ["live", "As they come"]
+  ["last", "Most recent"],
+  ["live", "Live"]
 ] as const
 
 const APIS = [
@@ -39,11 +39,11 @@ export function RequestsPage() {
     <>
       <header>
         <h1>Requests</h1>
-        <p class="soft">Answered by this node. Each says what took the time.</p>
+        <p class="soft">Requests served by this node, and where their time went.</p>
       </header>
       <Bar>
-        <Choice label="Which" value={order} options={ORDERS} onValue={setOrder} />
-        <Choice label="Kind of request" value={api} options={API_CHOICES} onValue={setApi} />
+        <Choice label="Show" value={order} options={ORDERS} onValue={setOrder} />
+        <Choice label="API" value={api} options={API_CHOICES} onValue={setApi} />
       </Bar>
       {order === "live" ? <Live only={only} /> : <Asked order={order} only={only} />}
     </>
@@ -79,9 +79,9 @@ function Live({ only }: Only) {
 }
 
 function Traces({ traces, isFailed }: { readonly traces: ReadonlyArray<Trace>; readonly isFailed: boolean }) {
-  // The one that is open stays while the list around it changes.
+  // The expanded trace stays visible while the list around it changes.
   const [open, setOpen] = useState<Trace | undefined>(undefined)
-  if (traces.length === 0) return <Empty>{isFailed ? "No request failed." : "No requests yet."}</Empty>
+  if (traces.length === 0) return <Empty>{isFailed ? "No failed requests." : "No requests yet."}</Empty>
   const whole = Math.max(...traces.map(lengthOfTrace))
   const shown = open === undefined || traces.some(({ id }) => id === open.id) ? traces : [open, ...traces]
   return (

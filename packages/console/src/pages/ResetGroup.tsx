@@ -1,4 +1,4 @@
-/** Lets a group go on from somewhere else. What would be is shown before it is. */
+/** The dialog for resetting a group's offsets, with a preview of the result. */
 import { useState } from "preact/hooks"
 import { call, type Payload, type Success } from "../api/Calls.ts"
 import { useCall, useOrder } from "../api/Hooks.ts"
@@ -17,14 +17,14 @@ type To = Payload<"ResetGroup">["to"]
 type Kind = "earliest" | "latest" | "time" | "offset" | "shift"
 
 const KINDS = [
-  ["earliest", "The beginning"],
-  ["latest", "The end: skips what is there"],
+  ["earliest", "Earliest"],
+  ["latest", "Latest (skips all records)"],
   ["time", "A time"],
   ["offset", "An offset"],
-  ["shift", "Back or forth by so many records"]
+  ["shift", "Shift by a number of records"]
 ] as const
 
-/** Undefined while it is not told yet. */
+/** Returns the reset target, or undefined while the form is incomplete. */
 function toOf(kind: Kind, detail: string): To | undefined {
   if (kind === "earliest" || kind === "latest") return kind
   if (detail === "") return undefined
@@ -61,13 +61,13 @@ export function ResetGroup({ view, onDone, onClose }: Props) {
     >
       {members.length > 0 && (
         <p class="warn">
-          It has {many(members.length, "member")}. Stop them first: their next commit would undo the reset.
+          The group has {many(members.length, "member")}. Stop them first: their next commit would undo the reset.
         </p>
       )}
       <div class="pair">
         <div class="field">
-          <span>Go on from</span>
-          <Choice label="Go on from" value={kind} options={KINDS} onValue={choose} />
+          <span>Reset to</span>
+          <Choice label="Reset to" value={kind} options={KINDS} onValue={choose} />
         </div>
         {kind === "time" && <Field label="Time" type="datetime-local" value={detail} onValue={setDetail} />}
         {kind === "offset" && <Field label="Offset" type="number" value={detail} onValue={setDetail} />}
@@ -93,7 +93,7 @@ function Preview({ group, to }: { readonly group: string; readonly to: To }) {
           {value.slice(0, SHOWN).map((one) => (
             <tr key={`${one.topic} ${one.partition}`}>
               <td class="code">{`${one.topic}-${one.partition}`}</td>
-              <td class="number">{one.from === null ? "nothing" : count(one.from)}</td>
+              <td class="number">{one.from === null ? "none" : count(one.from)}</td>
               <td>→</td>
               <td class="number">{count(one.to)}</td>
             </tr>

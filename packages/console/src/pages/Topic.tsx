@@ -1,4 +1,4 @@
-/** One topic: its records as they come, its partitions, its configs. */
+/** The page of one topic: its records, partitions and configs. */
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useCall, useOrder } from "../api/Hooks.ts"
@@ -74,22 +74,22 @@ function Partitions({ view: { topic, partitions } }: { readonly view: TopicView 
             <th>Partition</th>
             <th>Leader</th>
             <th>Replicas</th>
-            <th class="number">Begins at</th>
-            <th class="number">Ends at</th>
-            <th class="log">The log</th>
+            <th class="number">Start offset</th>
+            <th class="number">End offset</th>
+            <th class="log">Log</th>
           </tr>
         </thead>
         <tbody>
           {partitions.map(({ partition, leader, replicas, inSync, startOffset, endOffset }) => (
             <tr key={partition}>
               <th scope="row">{partition}</th>
-              <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "nobody" : `node ${leader}`}</td>
+              <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "none" : `node ${leader}`}</td>
               <td>
                 {replicas.map((node, i) => (
                   <span key={node} class={inSync.includes(node) ? "" : "warn"}>
                     {i > 0 && ", "}
                     {node}
-                    {inSync.includes(node) ? "" : " behind"}
+                    {inSync.includes(node) ? "" : " (out of sync)"}
                   </span>
                 ))}
               </td>
@@ -119,7 +119,7 @@ function DeleteTopic({ topic, onClose }: { readonly topic: string; readonly onCl
   return (
     <Dialog
       title={`Delete ${topic}`}
-      action="Delete for good"
+      action="Delete permanently"
       isDangerous
       busy={busy}
       error={error}
@@ -127,7 +127,7 @@ function DeleteTopic({ topic, onClose }: { readonly topic: string; readonly onCl
       onAction={remove}
       onClose={onClose}
     >
-      <p>All its records go, on every node. Type its name to go on.</p>
+      <p>This deletes all of the topic's records on every node. Type the topic's name to confirm.</p>
       <Field label="Name" value={typed} onValue={setTyped} isFirst />
     </Dialog>
   )

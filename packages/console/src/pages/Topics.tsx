@@ -1,4 +1,4 @@
-/** All topics: found by a part of their name, made by a dialog. */
+/** The topics page: a searchable list of topics, and a dialog to create one. */
 import { useState } from "preact/hooks"
 import { call, type Payload } from "../api/Calls.ts"
 import { useCall, useOrder } from "../api/Hooks.ts"
@@ -32,7 +32,7 @@ export function TopicsPage() {
       {value === undefined && error === undefined && <Waiting />}
       {value?.topics.length === 0 && (
         <Empty>
-          {search === "" ? "No topics yet. A producer makes one, or you do." : `No topic has “${search}” in its name.`}
+          {search === "" ? "No topics yet. Create one here, or produce to a new topic." : `No topic has “${search}” in its name.`}
         </Empty>
       )}
       {value !== undefined && value.topics.length > 0 && (
@@ -73,13 +73,13 @@ export function TopicsPage() {
 
 const State = ({ offline, behind }: { readonly offline: number; readonly behind: number }) => {
   if (offline > 0) return <td class="bad">{count(offline)} without a leader</td>
-  if (behind > 0) return <td class="warn">{count(behind)} behind</td>
+  if (behind > 0) return <td class="warn">{count(behind)} under-replicated</td>
   return <td class="good">in sync</td>
 }
 
 export const More = ({ leftOut, onMore }: { readonly leftOut: number; readonly onMore: () => void }) => (
   <p class="more">
-    {count(leftOut)} more. Search for a part of the name, or{" "}
+    {count(leftOut)} more. Search by name, or{" "}
     <button type="button" onClick={onMore}>
       show more
     </button>
@@ -132,11 +132,11 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
           type="number"
           value={partitions}
           onValue={setPartitions}
-          hint="the broker's default"
+          hint="broker default"
         />
-        <Field label="Replicas" type="number" value={replicas} onValue={setReplicas} hint="the broker's default" />
+        <Field label="Replicas" type="number" value={replicas} onValue={setReplicas} hint="broker default" />
       </div>
-      <Field label="Configs, one a line" rows={3} value={configs} onValue={setConfigs} hint="retention.ms=86400000" />
+      <Field label="Configs, one per line" rows={3} value={configs} onValue={setConfigs} hint="retention.ms=86400000" />
     </Dialog>
   )
 }

@@ -1,4 +1,4 @@
-/** A line over time, drawn from what the page has seen itself. */
+/** A line chart over time, drawn from the values that this page has sampled. */
 import { useRef } from "preact/hooks"
 import { clock } from "../Words.ts"
 
@@ -10,11 +10,11 @@ export interface Point {
 const POINTS_MAX = 900
 const WIDTH = 600
 
-/** What was seen since the page was opened, also of places that somebody left and comes back to. */
+/** The samples since the page was opened. They are kept when the user navigates away and returns. */
 const histories = new Map<string, Array<Point>>()
 const HISTORIES_MAX = 200
 
-/** Adds what is new and answers all; the same moment is never added twice. */
+/** Adds a sample and returns the whole history. Each timestamp is added only once. */
 export function useHistory(name: string, value: number | undefined, atMs: number): ReadonlyArray<Point> {
   const last = useRef<unknown>(undefined)
   let history = histories.get(name)
@@ -36,7 +36,7 @@ interface ChartProps {
   readonly label: string
   readonly text: (value: number) => string
   readonly height?: number
-  /** Only the line: the number stands beside it. */
+  /** Whether to draw only the line, because the number is shown next to it. */
   readonly isSmall?: boolean
 }
 
@@ -56,10 +56,10 @@ export function Chart({ points, label, text, height = 120, isSmall = false }: Ch
         <figcaption>
           <span>
             {points.length > 1
-              ? `since ${clock(from)}, when this page first looked`
-              : "The line begins with the next look."}
+              ? `since ${clock(from)}, when this page took its first sample`
+              : "The chart appears with the next sample."}
           </span>
-          <span>{points.length > 1 && `at most ${text(most)}`}</span>
+          <span>{points.length > 1 && `max ${text(most)}`}</span>
         </figcaption>
       )}
     </figure>

@@ -1,4 +1,4 @@
-/** A dialog of the browser's own kind: it takes the focus, Escape closes it, and the page behind it waits. */
+/** A native modal dialog: it takes the focus, closes on Escape, and blocks the page behind it. */
 import type { ComponentChildren } from "preact"
 import { useEffect, useRef } from "preact/hooks"
 import type { CallError } from "../api/Calls.ts"
@@ -6,7 +6,7 @@ import { Problem } from "./Notes.tsx"
 
 export interface DialogProps {
   readonly title: string
-  /** What the button does, in a word. */
+  /** The label of the submit button. */
   readonly action: string
   readonly isDangerous?: boolean
   readonly busy: boolean

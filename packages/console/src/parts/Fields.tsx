@@ -1,4 +1,4 @@
-/** Fields with their labels. */
+/** Labeled form fields. */
 import type { ComponentChildren } from "preact"
 import { useId } from "preact/hooks"
 

@@ -1,4 +1,4 @@
-/** What can be done with a node from here: look into it, and in a cluster that is there to be broken, break it. */
+/** The actions on a node: opening its console and, in `cluster dev`, injecting faults. */
 import type { Payload, Success } from "../api/Calls.ts"
 import { call } from "../api/Calls.ts"
 import { useOrder } from "../api/Hooks.ts"
@@ -10,10 +10,10 @@ const ORDERS: Readonly<Record<State, ReadonlyArray<readonly [action: Action, tex
   ready: [
     ["kill", "Kill"],
     ["pause", "Pause"],
-    ["cut", "Cut off"]
+    ["cut", "Isolate"]
   ],
   paused: [["resume", "Resume"]],
-  cut: [["mend", "Mend"]],
+  cut: [["mend", "Reconnect"]],
   stopped: [["restart", "Start"]],
   starting: []
 }
@@ -21,7 +21,7 @@ const ORDERS: Readonly<Record<State, ReadonlyArray<readonly [action: Action, tex
 interface Props {
   readonly node: number
   readonly status: Success<"Status"> | undefined
-  /** Undefined outside of `cluster dev`. */
+  /** Undefined outside `cluster dev`. */
   readonly state: State | undefined
   readonly onDone: () => void
 }
@@ -29,8 +29,8 @@ interface Props {
 export function NodeOrders({ node, status, state, onDone }: Props) {
   const { busy, error, run } = useOrder()
   if (status === undefined) return null
-  // Whoever stops the node that answers here has nobody left to ask.
-  if (node === status.node) return <span class="soft">answers here</span>
+  // The node that serves this page has no actions: stopping it would disconnect the console.
+  if (node === status.node) return <span class="soft">this node</span>
   const admin = status.nodes.find((one) => one.node === node)?.admin
   const give = (action: Action) =>
     run(async () => {
@@ -54,7 +54,7 @@ export function NodeOrders({ node, status, state, onDone }: Props) {
         ))}
       {state === "starting" && <span class="soft">starting</span>}
       {admin !== undefined && (state === undefined || state === "ready" || state === "cut") && (
-        <a href={`//${admin}/${location.hash}`}>Look into it</a>
+        <a href={`//${admin}/${location.hash}`}>Open</a>
       )}
     </span>
   )

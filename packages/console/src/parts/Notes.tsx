@@ -1,4 +1,4 @@
-/** What a page says when there is nothing to show yet, nothing at all, or something is wrong. */
+/** Components for the loading, empty and error states of a page, and the admin key form. */
 import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
 import { type CallError, giveKey } from "../api/Calls.ts"
@@ -13,13 +13,13 @@ export function Problem({ error }: { readonly error: CallError | undefined }) {
 }
 
 interface KeyFormProps {
-  /** What the node says. */
+  /** The node's error message. */
   readonly message: string
-  /** The key is there: ask again. */
+  /** Called when a key has been entered, to retry the call. */
   readonly onKey: () => void
 }
 
-/** The node asks for its key: it is told once. */
+/** The form for the admin key, which the user enters once per tab. */
 export function KeyForm({ message, onKey }: KeyFormProps) {
   const [key, setKey] = useState("")
   const enter = (event: Event) => {
@@ -33,7 +33,7 @@ export function KeyForm({ message, onKey }: KeyFormProps) {
       <p class="soft">
         {message.startsWith("This is not")
           ? message
-          : "Enter the key from admin.key in the node's data directory, or from its --admin-key-file. It stays in this tab only."}
+          : "Enter the key from admin.key in the node's data directory, or from its --admin-key-file. The key is " + "stored only in this tab."}
       </p>
       <div class="line">
         <input
@@ -53,9 +53,9 @@ export function KeyForm({ message, onKey }: KeyFormProps) {
 
 export const Empty = ({ children }: { readonly children: ComponentChildren }) => <p class="empty">{children}</p>
 
-/** Holds the place of what comes in a moment, and says so only when the moment is long. */
+/** A loading placeholder. Its text becomes visible only if loading takes a while. */
 export const Waiting = () => (
   <p class="empty waiting" aria-busy="true">
-    Asking the node…
+    Loading…
   </p>
 )

@@ -1,4 +1,6 @@
-/** How much goes through the node that answers, and how fast: from what its counters grew by between two looks. */
+/**
+ * The throughput and latency tiles of the connected node, computed from the growth of its counters between two samples.
+ */
 import { useRef } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
@@ -17,13 +19,13 @@ const samplesOf = (look: Metrics, name: string, labels: Readonly<Record<string, 
 
 const sumOf = (look: Metrics, name: string): number => samplesOf(look, name).reduce((sum, { value }) => sum + value, 0)
 
-/** Growth a second; undefined with the first look. */
+/** Returns a counter's rate per second, or undefined for the first sample. */
 export function rateOf(before: Metrics | undefined, now: Metrics, name: string): number | undefined {
   if (before === undefined || now.atMs <= before.atMs) return undefined
   return Math.max(0, ((sumOf(now, name) - sumOf(before, name)) / (now.atMs - before.atMs)) * 1_000)
 }
 
-/** The bound that this share of the values between two looks did not exceed, in the metric's unit. */
+/** Returns the upper bucket bound of a quantile of the values between two samples, in the metric's unit. */
 export function quantileOf(
   before: Metrics | undefined,
   now: Metrics,
@@ -44,7 +46,7 @@ export function quantileOf(
   return found.atMost ?? grown.at(-2)?.atMost ?? undefined
 }
 
-/** The look before this one. */
+/** Returns the previous sample. */
 function usePrevious(look: Metrics | undefined): Metrics | undefined {
   const kept = useRef<{ now: Metrics | undefined; before: Metrics | undefined }>({ now: undefined, before: undefined })
   if (look !== undefined && look !== kept.current.now) kept.current = { now: look, before: kept.current.now }
@@ -100,7 +102,7 @@ export function Pulse() {
         text={perSecond(bytes)}
       />
       <Tile
-        name="Produce, 99 of 100 within"
+        name="Produce p99"
         value={p99 === undefined ? undefined : p99 * 1_000}
         atMs={requests?.atMs ?? 0}
         text={span}

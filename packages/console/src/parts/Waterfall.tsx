@@ -1,17 +1,20 @@
-/** Where the time of one request went: a bar a step, on one scale. */
+/** The waterfall of one request: one bar per span, on a common time scale. */
 import type { Item } from "../api/Calls.ts"
 import { span } from "../Words.ts"
 
 export type Trace = Item<"FollowTraces">
 type Span = Trace["spans"][number]
 
-/** What is drawn, in milliseconds after the request had been read. It may have waited before. */
+/**
+ * The time range to draw, in milliseconds since the request was read. It starts below 0 if the request waited in the
+ * socket buffer.
+ */
 interface Range {
   readonly from: number
   readonly to: number
 }
 
-/** A pause may have begun before the request and ended after it: only what lies within is drawn. */
+/** Returns the range of a trace. A pause may extend beyond the request on both sides; only the overlap is drawn. */
 const rangeOf = ({ durationMs, spans }: Trace): Range => {
   const steps = spans.filter(({ kind }) => kind !== "pause")
   return {
@@ -34,10 +37,10 @@ const barOf = ({ fromMs, toMs }: Span, range: Range) => {
   return { left: percent(left), width: percent(placeOf(toMs, range) - left) }
 }
 
-/** Behind it there is no room for its text. */
+/** The last position for an axis tick. Beyond it there is no space for the label. */
 const LAST_MARK = 0.9
 
-/** From 0 on in round steps, four to nine of them. */
+/** Returns four to nine axis ticks, in round steps from 0. */
 function marksOf(range: Range): ReadonlyArray<number> {
   const rough = (range.to - range.from) / 5
   const size = 10 ** Math.floor(Math.log10(rough))
@@ -46,7 +49,7 @@ function marksOf(range: Range): ReadonlyArray<number> {
   return marks.filter((mark) => placeOf(mark, range) <= LAST_MARK)
 }
 
-/** Each step has a row of its own; what stood still several times has one for all. */
+/** Gives each stage its own row. Repeated pauses of the same kind share a row. */
 const rowsOf = ({ spans }: Trace): ReadonlyArray<ReadonlyArray<Span>> => [
   ...Map.groupBy(spans, (one) => (one.kind === "pause" ? `${one.name} ${one.node}` : one)).values()
 ]
@@ -103,10 +106,10 @@ export function Waterfall({ trace }: { readonly trace: Trace }) {
   )
 }
 
-/** The same in one line, to compare requests by. `whole` is the longest of them. */
+/** A one-line waterfall for comparing requests. `whole` is the duration of the longest request. */
 export function Strip({ trace, whole }: { readonly trace: Trace; readonly whole: number }) {
   const range = rangeOf(trace)
-  // What stood still lies over the steps that it made longer.
+  // Pauses are drawn on top of the stages that they prolonged.
   const drawn = ["stage", "pause"].flatMap((kind) => trace.spans.filter((one) => one.kind === kind))
   return (
     <span class="strip" aria-hidden="true">
