@@ -54,7 +54,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await page.getByLabel("Key", { exact: true }).fill("k1")
     await page.getByLabel("Value", { exact: true }).fill(MARKUP)
     await page.getByRole("button", { name: "Send" }).click()
-    await page.getByText(/^Committed as offset 0 of partition \d\.$/).waitFor()
+    await page.getByText(/^Committed at offset 0 of partition \d\.$/).waitFor()
     await page.keyboard.press("Escape")
     // It comes by the tail that is open, and is text.
     const row = page.locator(".records li")
@@ -65,7 +65,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     expect(await row.locator("pre").textContent()).toBe(MARKUP)
 
     await page.keyboard.press("4")
-    await page.getByLabel("Kind of request").selectOption("Produce")
+    await page.getByLabel("API").selectOption("Produce")
     const trace = page.locator(".traces li").first()
     await trace.getByRole("button").click()
     // Received, appended, written: each a bar of its own.
@@ -75,7 +75,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await consume(node, "billing", "orders", 1)
     await page.keyboard.press("3")
     await page.getByRole("link", { name: "billing" }).click()
-    await page.getByRole("heading", { name: "It has read everything" }).waitFor()
+    await page.getByRole("heading", { name: "No lag" }).waitFor()
     await page.getByRole("button", { name: "Reset" }).click()
     const dialog = page.getByRole("dialog")
     // What would be, before it is.
@@ -83,7 +83,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await dialog.getByRole("button", { name: "Reset" }).click()
     await dialog.getByText(/partitions? reset\.$/).waitFor()
     await dialog.getByRole("button", { name: "Close" }).click()
-    await page.getByRole("heading", { name: "1 record behind" }).waitFor()
+    await page.getByRole("heading", { name: "Lag: 1 record" }).waitFor()
 
     expect(complaints).toEqual([])
     expect(asked.filter((url) => !url.startsWith(urlOf(node)))).toEqual([])
@@ -105,6 +105,20 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
       await page.locator("main :is(td, .fiber)").first().waitFor()
     }
     expect(complaints).toEqual([])
+  })
+
+  it("distinguishes a hidden config from an unset one", async () => {
+    const broker = new Map([["ssl.key.password", KEY]])
+    const configured = await startNode({ admin: ANY_PORT, broker })
+    try {
+      const { page } = await openPage(browser, `${urlOf(configured)}#/configs`)
+      const shown = (name: string) => page.locator(`td:text-is("${name}") + td`).textContent()
+      expect(await shown("ssl.key.password")).toBe("(hidden)")
+      expect(await shown("ssl.keystore.password")).toBe("(not set)")
+      expect(await shown("broker.rack")).toBe("(not set)")
+    } finally {
+      await configured.close()
+    }
   })
 
   it("is no way in for a page of another origin", async () => {
@@ -146,7 +160,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await page.getByRole("button", { name: "Open" }).click()
     await page.getByRole("heading", { name: "Ready for the first topic" }).waitFor()
     await locked.close()
-    await page.getByText("This node does not answer.").first().waitFor()
+    await page.getByText("This node is not responding.").first().waitFor()
   })
 })
 

@@ -94,7 +94,7 @@ const blaming = async (cause: () => RegExp, fault: (ms: number) => Promise<Trace
 it("a follower's disk", async () => {
   const follower = () => (leader + 1) % 3
   const trace = await blaming(
-    () => new RegExp(`The disk of node ${follower() + 1} made them durable`),
+    () => new RegExp(`Waiting for fsync on node ${follower() + 1}:`),
     async (syncMs) => {
       await hold(follower(), { syncMs })
       const started = Date.now()
@@ -111,7 +111,7 @@ it("a follower's disk", async () => {
 
 it("the leader's event loop", async () => {
   await blaming(
-    () => new RegExp(`on node ${leader + 1}, .*The event loop stood still`),
+    () => new RegExp(`Event loop stall on node ${leader + 1}:`),
     async (blockMs) => {
       // A connection that stands: a client that had to ask something first would send its records after the stall.
       using peer = await Peer.connect(nodes.processes[leader]!.port)
@@ -132,7 +132,7 @@ it("a client that does not read", async () => {
   const isStuck = async () =>
     (await admins[leader]!.metrics({ search: "chronik_unsent_bytes" })).metrics[0]!.samples[0]!.value > 1_000_000
   const trace = await blaming(
-    () => /The client did not take its answer/,
+    () => /Waiting for the client to read the response/,
     async (deafMs) => {
       const started = Date.now()
       const socket = connect(nodes.processes[leader]!.port, "127.0.0.1")

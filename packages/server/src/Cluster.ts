@@ -164,7 +164,9 @@ const warnOfSharedAddresses = Effect.fnUntraced(function* ({ nodeId, listeners }
     for (const { address, nodes } of sharedAddresses(brokers)) {
       if (!nodes.includes(nodeId)) continue
       yield* Effect.logWarning(
-        `Nodes ${nodes.join(", ")} all advertise ${address} on listener ${name}, so clients will reach the ` + "wrong node. Give each node its own address with --advertised-addr or the listener's advertised= " + "option."
+        `Nodes ${nodes.join(", ")} all advertise ${address} on listener ${name}, so clients will reach the ` +
+          "wrong node. Give each node its own address with --advertised-addr or the listener's advertised= " +
+          "option."
       )
     }
   }

@@ -151,7 +151,8 @@ const warnOfDirectories = Effect.suspend(() => {
   const directory = directoryWithoutSync()
   if (directory === undefined) return Effect.void
   return Effect.logWarning(
-    `The file system of ${directory} cannot sync directories, so a power loss may lose newly created files. ` + "Killing the process is safe. Use a local disk or a named volume to avoid this."
+    `The file system of ${directory} cannot sync directories, so a power loss may lose newly created files. ` +
+      "Killing the process is safe. Use a local disk or a named volume to avoid this."
   )
 })
 

@@ -436,7 +436,9 @@ export interface AdminApi {
   readonly cluster: () => Promise<Cluster>
 
   /** Lists topics, sorted by name. */
-  readonly topics: (request?: Page) => Promise<{ readonly topics: ReadonlyArray<TopicSummary>; readonly leftOut: number }>
+  readonly topics: (
+    request?: Page
+  ) => Promise<{ readonly topics: ReadonlyArray<TopicSummary>; readonly leftOut: number }>
   /** Describes a topic: the leader, replicas and offsets of each partition, and the configs that are set on it. */
   readonly topic: (request: { readonly topic: string }) => Promise<Topic>
   /** Creates a topic, and returns its partition count and replication factor. Both default to the broker's configs. */
@@ -511,7 +513,10 @@ export interface AdminApi {
    * Starts to decommission a node: its replicas move to the other nodes, and then it leaves the cluster. Fails if too few nodes would
    * remain for all replicas, unless `fewerReplicas` is set.
    */
-  readonly removeNode: (request: { readonly node: number; readonly fewerReplicas?: boolean | undefined }) => Promise<void>
+  readonly removeNode: (request: {
+    readonly node: number
+    readonly fewerReplicas?: boolean | undefined
+  }) => Promise<void>
   /** Asks a voter to become the controller. Call `quorum` to see whether the transfer has completed. */
   readonly transferLeadership: (request: { readonly node: number }) => Promise<void>
   /** Starts reassignments that balance the replicas across all nodes that are up. */

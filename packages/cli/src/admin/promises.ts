@@ -157,10 +157,16 @@ const refusal = (url: string, tag: string, status: number, body: string): Failur
     told = {}
   }
   if (typeof told._tag !== "string") {
-    return new Failure("Unreachable", `${url} is not an admin port: it returned HTTP status ${status} without an admin error.`)
+    return new Failure(
+      "Unreachable",
+      `${url} is not an admin port: it returned HTTP status ${status} without an admin error.`
+    )
   }
   if (told._tag !== "UnknownCall") return failureOf(told)
-  return new Failure("Unsupported", `The node at ${url} does not support the call ${tag}, because it is older than this client.`)
+  return new Failure(
+    "Unsupported",
+    `The node at ${url} does not support the call ${tag}, because it is older than this client.`
+  )
 }
 
 const call = async (options: AdminOptions, tag: string, asked: object): Promise<unknown> => {

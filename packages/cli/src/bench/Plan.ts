@@ -95,7 +95,8 @@ export function readPlan(parsed: Parsed): Plan {
   }
   if (plan.recordBytes * plan.batchRecords > BATCH_BYTES_MAX) {
     throw usage(
-      `--record-size ${plan.recordBytes} times --batch-size ${plan.batchRecords} exceeds the request size ` + `limit of ${BATCH_BYTES_MAX} bytes. Lower one of them.`
+      `--record-size ${plan.recordBytes} times --batch-size ${plan.batchRecords} exceeds the request size ` +
+        `limit of ${BATCH_BYTES_MAX} bytes. Lower one of them.`
     )
   }
   return plan

@@ -16,7 +16,8 @@ export function adminOf(draft: AdminDraft, readKey: (path: string) => string): A
   if (draft.adminHost === undefined && adminPort === undefined && adminKeyFile === undefined) return undefined
   if (!LOOPBACK.test(host) && adminKeyFile === undefined) {
     throw usage(
-      `The admin port can change the broker, and other hosts can reach ${host}. Protect the port with ` + "--admin-key-file, or omit --admin-host."
+      `The admin port can change the broker, and other hosts can reach ${host}. Protect the port with ` +
+        "--admin-key-file, or omit --admin-host."
     )
   }
   const port = adminPort ?? DEFAULT_ADMIN.port

@@ -127,7 +127,8 @@ export function bitnamiProperties(variables: ImageVariables, own: Properties): R
   const plaintext = listenersIn(own).find(({ protocol }) => protocol === "PLAINTEXT")
   if (plaintext !== undefined && /^(no|false)$/i.test(variables.take("ALLOW_PLAINTEXT_LISTENER") ?? "")) {
     throw usage(
-      `ALLOW_PLAINTEXT_LISTENER forbids the plaintext listener ${plaintext.name}. Secure the listener, or set ` + "the variable to yes."
+      `ALLOW_PLAINTEXT_LISTENER forbids the plaintext listener ${plaintext.name}. Secure the listener, or set ` +
+        "the variable to yes."
     )
   }
   const controllers = variables.take("KAFKA_INITIAL_CONTROLLERS")

@@ -53,7 +53,8 @@ function checkRoles(properties: Properties): void {
   if (roles.size === 0 || (roles.size === 2 && roles.has("broker") && roles.has("controller"))) return
   const { where, value } = properties.get("process.roles")!
   throw usage(
-    `${where} is "${value}", but in chronik-effect every node is both broker and controller. Set it to ` + `broker,controller, remove the dedicated controllers, and ${LIST_VOTERS}.`
+    `${where} is "${value}", but in chronik-effect every node is both broker and controller. Set it to ` +
+      `broker,controller, remove the dedicated controllers, and ${LIST_VOTERS}.`
   )
 }
 
@@ -62,7 +63,8 @@ function checkAlone(properties: Properties): void {
   const zookeeper = properties.get("zookeeper.connect")
   if (zookeeper !== undefined) {
     throw usage(
-      `${zookeeper.where} configures ZooKeeper, which is not supported. For a single broker, remove it. For a ` + `cluster, add a controller listener and ${LIST_VOTERS}.`
+      `${zookeeper.where} configures ZooKeeper, which is not supported. For a single broker, remove it. For a ` +
+        `cluster, add a controller listener and ${LIST_VOTERS}.`
     )
   }
   const servers = properties.get(BOOTSTRAP)
@@ -90,7 +92,8 @@ function applyVoters(voters: KafkaProperty, properties: Properties, settling: Se
   const listener = controllerListener(properties)
   if (listener === undefined) {
     throw usage(
-      `${voters.where} requires a controller listener. Add it to controller.listener.names, to listeners ` + "(CONTROLLER://:9093), and with a valid protocol to listener.security.protocol.map."
+      `${voters.where} requires a controller listener. Add it to controller.listener.names, to listeners ` +
+        "(CONTROLLER://:9093), and with a valid protocol to listener.security.protocol.map."
     )
   }
   draft.peers = peers
@@ -173,7 +176,8 @@ function protectPeerPort(controller: KafkaListener, properties: Properties, sett
   const password = nodePassword(withLogin, properties, settling)
   if (password === undefined) {
     throw usage(
-      `The nodes use the ${withLogin.protocol} listener ${withLogin.name}, but its JAAS config has no ` + `password="…" for them. Add the same password on all nodes, or give them the same --cluster-secret-file.`
+      `The nodes use the ${withLogin.protocol} listener ${withLogin.name}, but its JAAS config has no ` +
+        `password="…" for them. Add the same password on all nodes, or give them the same --cluster-secret-file.`
     )
   }
   draft.clusterSecret = secretOfPassword(password)

@@ -175,7 +175,9 @@ export function withKafkaEnv(
   const unused = [...others, ...variables.unused]
   const commands = unused.filter((name) => name.endsWith("_COMMAND"))
   for (const name of commands) {
-    settling.problems.push(`The variable ${name} contains a shell command, which chronik-effect does not run. Set the value directly.`)
+    settling.problems.push(
+      `The variable ${name} contains a shell command, which chronik-effect does not run. Set the value directly.`
+    )
   }
   if (unused.length > commands.length)
     settling.warnings.push(`These variables have no effect in chronik-effect: ${unused.join(", ")}.`)

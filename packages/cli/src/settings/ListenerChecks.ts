@@ -30,7 +30,8 @@ export function checkListeners(values: NodeConfigValues, settling: Settling): vo
   if (several && (draft.kafkaPort !== undefined || draft.advertised !== undefined)) {
     const flag = draft.kafkaPort === undefined ? "--advertised-addr" : "--kafka-port"
     problems.push(
-      `${flag} applies only to the default listener, but other listeners are configured. Set the address in ` + "those listeners instead."
+      `${flag} applies only to the default listener, but other listeners are configured. Set the address in ` +
+        "those listeners instead."
     )
   }
   if (origins.has("tls-client-ca") && draft.broker.get("ssl.client.auth") === "required")

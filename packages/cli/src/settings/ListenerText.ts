@@ -43,7 +43,9 @@ function listenerOf(name: string, text: string, where: string): Draft {
 function advertisedOf(text: string, where: string): Advertised {
   const address = addressOf(text)
   if (address === undefined || address.host === "" || address.port === 0) {
-    throw usage(`The advertised address of ${where} must be a host name or an IP address, such as kafka:9092, but is "${text}".`)
+    throw usage(
+      `The advertised address of ${where} must be a host name or an IP address, such as kafka:9092, but is "${text}".`
+    )
   }
   return address
 }

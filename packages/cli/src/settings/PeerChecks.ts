@@ -22,14 +22,17 @@ export function checkPeers(values: NodeConfigValues): ReadonlyArray<string> {
   const own = peers.find(({ node }) => node === nodeId)
   if (own === undefined) {
     const given = peers.map(({ node }) => node).join(", ")
-    throw usage(`This is node ${nodeId}, but --peer lists only ${given}. List every node of the cluster, including this one.`)
+    throw usage(
+      `This is node ${nodeId}, but --peer lists only ${given}. List every node of the cluster, including this one.`
+    )
   }
   const isExposed = !LOOPBACK.test(peerHost) || peers.some((peer) => !LOOPBACK.test(peer.host))
   const warnings = values.clusterSecret === undefined ? withoutSecret(values, isExposed) : withSecret(values, isExposed)
   if (!LOOPBACK.test(peerHost) || LOOPBACK.test(own.host)) return warnings
   return [
     ...warnings,
-    `The peer port listens only on ${peerHost}, but --peer lists this node at ${own.host}. Pass --host 0.0.0.0 ` + "if the other nodes cannot connect."
+    `The peer port listens only on ${peerHost}, but --peer lists this node at ${own.host}. Pass --host 0.0.0.0 ` +
+      "if the other nodes cannot connect."
   ]
 }
 
@@ -40,17 +43,19 @@ function withoutSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyAr
   if (values.peersWithoutSecret === true) {
     if (hasAuthorizer(values) && !allowsAnonymousNodes(values)) {
       throw usage(
-        "authorizer.class.name is set, but the controller listener requires no password, so the peer port " + "would bypass the ACLs. Give all nodes the same --cluster-secret-file (CHRONIK_CLUSTER_SECRET_FILE). " + `${MAKE_SECRET}`
+        "authorizer.class.name is set, but the controller listener requires no password, so the peer port " +
+          "would bypass the ACLs. Give all nodes the same --cluster-secret-file (CHRONIK_CLUSTER_SECRET_FILE). " +
+          `${MAKE_SECRET}`
       )
     }
     return [
-      "The controller listener requires no password, so any process that can connect to it can act as a node " + "(with TLS, any process with a trusted certificate). Keep that port private, or give all nodes the same " + "--cluster-secret-file."
+      "The controller listener requires no password, so any process that can connect to it can act as a node " +
+        "(with TLS, any process with a trusted certificate). Keep that port private, or give all nodes the same " +
+        "--cluster-secret-file."
     ]
   }
   if (isExposed) {
-    throw usage(
-      "Nodes that other hosts can reach need a shared secret. Give all nodes the same --cluster-secret-file."
-    )
+    throw usage("Nodes that other hosts can reach need a shared secret. Give all nodes the same --cluster-secret-file.")
   }
   if (!restrictsClients(values)) return []
   throw usage(

@@ -128,7 +128,8 @@ export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source
     if (LISTENER_KEYS.includes(name) || (isEmpty && !keepsEmptyValue(name))) continue
     attempt(settling, () => {
       if (name === "log.dirs" || name === "log.dir") {
-        if (value.includes(",")) throw usage(`${where} lists several directories, but a node has only one data directory. Keep one.`)
+        if (value.includes(","))
+          throw usage(`${where} lists several directories, but a node has only one data directory. Keep one.`)
         set("data-dir")
       } else if (name === "node.id" || name === "broker.id") set("node-id")
       else if (isIgnored(name, value)) ignored.add(nameToShow(name))
@@ -139,6 +140,8 @@ export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source
     })
   }
   if (ignored.size > 0) {
-    settling.warnings.push(`These properties in ${source} have no effect in chronik-effect: ${[...ignored].join(", ")}.`)
+    settling.warnings.push(
+      `These properties in ${source} have no effect in chronik-effect: ${[...ignored].join(", ")}.`
+    )
   }
 }

@@ -43,7 +43,8 @@ export interface Setting extends Flag {
   readonly show: (values: NodeConfigValues) => string
 }
 
-const wrong = (where: string, text: string, expected: string) => usage(`${where} must be ${expected}, but is "${text}".`)
+const wrong = (where: string, text: string, expected: string) =>
+  usage(`${where} must be ${expected}, but is "${text}".`)
 
 export function readInt(text: string, where: string, min: number, max: number, what: string): number {
   const value = /^[+-]?\d{1,15}$/.test(text.trim()) ? Number(text) : Number.NaN
@@ -258,7 +259,9 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "cluster-secret-file",
     value: "FILE",
-    doc: "File with the secret that nodes use to authenticate each other; required beyond loopback, with SASL or " + "with ACLs",
+    doc:
+      "File with the secret that nodes use to authenticate each other; required beyond loopback, with SASL or " +
+      "with ACLs",
     show: ({ clusterSecret }) => (clusterSecret === undefined ? "" : "(hidden)"),
     read: (text, where, draft) => {
       draft.clusterSecretFile = readText(text, where, "a file")

@@ -147,9 +147,7 @@ function applyEnvironment(env: SourceInput["env"], settling: Settling): void {
     // Only a warning, because other programs may use variables with the same prefix.
     const meant = nearest(name, known)
     if (meant !== undefined) {
-      settling.warnings.push(
-        `The variable ${name} is unknown and is ignored. Did you mean ${meant}?`
-      )
+      settling.warnings.push(`The variable ${name} is unknown and is ignored. Did you mean ${meant}?`)
     }
   }
 }
@@ -170,7 +168,8 @@ function applyFile(path: string, text: string, settling: Settling): ReadonlyArra
     if (setting === undefined) {
       const known = [...settingByName.keys(), BROKER_TABLE]
       throw usage(
-        `The configuration file ${path} has the unknown key ` + `"${key}"${lineOf(text, key)}.${didYouMean(key, known)}${nearest(key, known) === undefined ? ` Known keys: ${known.join(", ")}. Kafka's broker configs go in the [${BROKER_TABLE}] table.` : ""}`
+        `The configuration file ${path} has the unknown key ` +
+          `"${key}"${lineOf(text, key)}.${didYouMean(key, known)}${nearest(key, known) === undefined ? ` Known keys: ${known.join(", ")}. Kafka's broker configs go in the [${BROKER_TABLE}] table.` : ""}`
       )
     }
     applySetting(setting, scalar(value, path, key), `"${key}" in ${path}${lineOf(text, key)}`, path, settling)
@@ -220,6 +219,8 @@ function lineOf(text: string, key: string): string {
 
 function refuseTwoModes(isOn: (name: string) => boolean, who: string): void {
   if (isOn("ephemeral") && isOn("unsafe-no-fsync")) {
-    throw usage(`${who} are mutually exclusive: the first keeps nothing on disk, and the second writes to disk without fsync.`)
+    throw usage(
+      `${who} are mutually exclusive: the first keeps nothing on disk, and the second writes to disk without fsync.`
+    )
   }
 }

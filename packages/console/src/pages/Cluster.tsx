@@ -42,9 +42,7 @@ export function ClusterPage() {
         <h1 class={isWell ? "state well" : "state"}>{text}</h1>
         <p class="soft">
           {many(value.nodes.length, "node")}, {many(value.topics, "topic")}, {many(value.partitions, "partition")};{" "}
-          {value.controller === -1
-            ? "no controller"
-            : `node ${value.controller} is the controller`}
+          {value.controller === -1 ? "no controller" : `node ${value.controller} is the controller`}
         </p>
       </header>
       <Problem error={error} />
@@ -161,9 +159,7 @@ function Happened() {
       <h2>Events</h2>
       <Problem error={error} />
       {items.length === 0 ? (
-        <Empty>
-          No events yet. Elections, rebalances, slow requests and restarts appear here as they happen.
-        </Empty>
+        <Empty>No events yet. Elections, rebalances, slow requests and restarts appear here as they happen.</Empty>
       ) : (
         <ol class="events">
           {items.map((event) => (

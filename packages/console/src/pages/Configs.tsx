@@ -8,6 +8,9 @@ import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 
 type Config = Success<"Configs">[number]
 
+/** The value is null both for a sensitive config and for an unset one. Only a config that is set has a source other than the default. */
+const valueText = ({ value, source }: Config): string => value ?? (source === "default" ? "(not set)" : "(hidden)")
+
 export function ConfigsPage() {
   const status = useCall("Status", undefined)
   const [chosen, setName] = useState<string | undefined>(undefined)
@@ -20,7 +23,12 @@ export function ConfigsPage() {
           <h1>Configs</h1>
           <p class="soft">Broker configs. Topic configs are on each topic's page.</p>
         </div>
-        <Choice label="Broker" value={name ?? ""} options={[...nodes, ["", "Defaults for all brokers"]]} onValue={setName} />
+        <Choice
+          label="Broker"
+          value={name ?? ""}
+          options={[...nodes, ["", "Defaults for all brokers"]]}
+          onValue={setName}
+        />
       </header>
       {name !== undefined && <ConfigTable key={name} kind="broker" name={name} />}
     </>
@@ -64,7 +72,7 @@ export function ConfigTable({ kind, name }: TableProps) {
                   <td class="code" title={config.doc ?? undefined}>
                     {config.name}
                   </td>
-                  <td class="code config">{config.value ?? (config.type === "password" ? "(hidden)" : "(not set)")}</td>
+                  <td class="code config">{valueText(config)}</td>
                   <td class={config.source === "default" ? "soft" : ""}>{config.source}</td>
                   <td class="actions">
                     {!config.readOnly && (

@@ -32,7 +32,9 @@ export function TopicsPage() {
       {value === undefined && error === undefined && <Waiting />}
       {value?.topics.length === 0 && (
         <Empty>
-          {search === "" ? "No topics yet. Create one here, or produce to a new topic." : `No topic has “${search}” in its name.`}
+          {search === ""
+            ? "No topics yet. Create one here, or produce to a new topic."
+            : `No topic has “${search}” in its name.`}
         </Empty>
       )}
       {value !== undefined && value.topics.length > 0 && (
@@ -127,13 +129,7 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
     >
       <Field label="Name" value={topic} onValue={setTopic} isFirst />
       <div class="pair">
-        <Field
-          label="Partitions"
-          type="number"
-          value={partitions}
-          onValue={setPartitions}
-          hint="broker default"
-        />
+        <Field label="Partitions" type="number" value={partitions} onValue={setPartitions} hint="broker default" />
         <Field label="Replicas" type="number" value={replicas} onValue={setReplicas} hint="broker default" />
       </div>
       <Field label="Configs, one per line" rows={3} value={configs} onValue={setConfigs} hint="retention.ms=86400000" />

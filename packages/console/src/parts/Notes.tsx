@@ -33,7 +33,8 @@ export function KeyForm({ message, onKey }: KeyFormProps) {
       <p class="soft">
         {message.startsWith("This is not")
           ? message
-          : "Enter the key from admin.key in the node's data directory, or from its --admin-key-file. The key is " + "stored only in this tab."}
+          : "Enter the key from admin.key in the node's data directory, or from its --admin-key-file. The key is " +
+            "stored only in this tab."}
       </p>
       <div class="line">
         <input

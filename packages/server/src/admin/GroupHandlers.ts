@@ -107,6 +107,8 @@ const refuseWithMembers = (kafka: OwnKafka, group: string) =>
     )
     if (members === 0) return
     return yield* new InvalidInput({
-      message: `Cannot reset the offsets of group "${group}": it has ${members} active ` + `${members === 1 ? "member" : "members"}. Stop its consumers first.`
+      message:
+        `Cannot reset the offsets of group "${group}": it has ${members} active ` +
+        `${members === 1 ? "member" : "members"}. Stop its consumers first.`
     })
   })

@@ -65,7 +65,8 @@ export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
     if (given !== undefined && expected.some((one) => sameHash(hash, one))) return undefined
     const message =
       given === undefined
-        ? "This node requires its admin key. Pass it with --admin-key-file, or in the header Authorization: " + `Bearer KEY.${where}`
+        ? "This node requires its admin key. Pass it with --admin-key-file, or in the header Authorization: " +
+          `Bearer KEY.${where}`
         : "This is not the admin key of this node."
     return { status: 401, _tag: "Unauthorized", message }
   }
@@ -74,7 +75,8 @@ export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
     if (page !== undefined) return page
     if (key === undefined && !OWN_HOST.test(String(headers.host ?? ""))) {
       return forbidden(
-        `The request's Host header is "${headers.host ?? ""}", but without --admin-key-file the admin port ` + "accepts only localhost."
+        `The request's Host header is "${headers.host ?? ""}", but without --admin-key-file the admin port ` +
+          "accepts only localhost."
       )
     }
     const needsKey = exposure === "private" || (exposure === "metrics" && key !== undefined)

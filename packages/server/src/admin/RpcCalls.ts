@@ -14,7 +14,8 @@ export const callOverRpc = (exchange: HttpExchange, calls: AdminCalls): Effect.E
     if (body._tag === "Failure") return refuse(exchange, body.failure.status, "InvalidInput", body.failure.message)
     const parser = RpcSerialization.ndjson.makeUnsafe()
     const messages = messagesOf(parser, body.success)
-    if (messages === undefined) return refuse(exchange, 400, "InvalidInput", "The body must contain one JSON message per line.")
+    if (messages === undefined)
+      return refuse(exchange, 400, "InvalidInput", "The body must contain one JSON message per line.")
     exchange.begin(200, LINES)
     yield* Effect.callback<void>((resume) => {
       const { leave } = calls.enter(

@@ -142,7 +142,8 @@ const keyedListeners = (
       if (!isSecurityProtocol(protocol)) {
         return Result.fail(
           protocols.has(name)
-            ? `The protocol of ${name} in listener.security.protocol.map must be one of ` + `${SECURITY_PROTOCOLS.join(", ")}, but is ${protocol}.`
+            ? `The protocol of ${name} in listener.security.protocol.map must be one of ` +
+                `${SECURITY_PROTOCOLS.join(", ")}, but is ${protocol}.`
             : `The listener ${name} has no protocol: add ${name}:PLAINTEXT (or SSL, SASL_PLAINTEXT, SASL_SSL) to listener.security.protocol.map.`
         )
       }
@@ -163,7 +164,8 @@ const withAdvertised = (
     const stranger = entries.find(({ name }) => !controllers.has(name) && !listeners.some((one) => one.name === name))
     if (stranger !== undefined) {
       return Result.fail(
-        `advertised.listeners contains ${stranger.name}, but there is no such listener. This node's listeners ` + `are ${listeners.map(({ name }) => name).join(", ")}.`
+        `advertised.listeners contains ${stranger.name}, but there is no such listener. This node's listeners ` +
+          `are ${listeners.map(({ name }) => name).join(", ")}.`
       )
     }
     return Result.succeed(
@@ -179,8 +181,7 @@ const checked = (listeners: ReadonlyArray<ListenerSetting>): Result.Result<Reado
   if (listeners.length === 0)
     return Result.fail("There is no listener for clients. Add one, such as PLAINTEXT://0.0.0.0:9092.")
   for (const [i, { name, host, port }] of listeners.entries()) {
-    if (TAKEN_NAMES.has(name))
-      return Result.fail(`The listener name ${name} is reserved. Choose another name.`)
+    if (TAKEN_NAMES.has(name)) return Result.fail(`The listener name ${name} is reserved. Choose another name.`)
     const others = listeners.slice(0, i)
     if (others.some((other) => other.name === name)) {
       return Result.fail(`Two listeners are named ${name}. Give each a unique name.`)

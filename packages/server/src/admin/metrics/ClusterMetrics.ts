@@ -18,17 +18,28 @@ export const clusterMetrics = (
     "1 if this node leads the metadata log (is the controller), otherwise 0.",
     quorum.leader?.node === nodeId ? 1 : 0
   )
-  page.gauge("chronik_metadata_has_leader", "1 if this node knows a leader of the metadata log, otherwise 0.", quorum.leader === undefined ? 0 : 1)
-  page.counter("chronik_metadata_term_total", "Current term of the metadata log. It increases with each election, successful or not.", quorum.term)
-  page.counter(
-    "chronik_metadata_offset_total",
-    "Committed entries in the metadata log.",
-    quorum.committedOffset
+  page.gauge(
+    "chronik_metadata_has_leader",
+    "1 if this node knows a leader of the metadata log, otherwise 0.",
+    quorum.leader === undefined ? 0 : 1
   )
-  page.gauge("chronik_nodes_fenced", "Nodes that are fenced because the controller receives no heartbeats from them.", fenced)
-  page.histograms("chronik_metadata_change_seconds", "Time from proposing a metadata change until this node has applied it.", 1e-6, [
-    [{}, measures.proposals]
-  ])
+  page.counter(
+    "chronik_metadata_term_total",
+    "Current term of the metadata log. It increases with each election, successful or not.",
+    quorum.term
+  )
+  page.counter("chronik_metadata_offset_total", "Committed entries in the metadata log.", quorum.committedOffset)
+  page.gauge(
+    "chronik_nodes_fenced",
+    "Nodes that are fenced because the controller receives no heartbeats from them.",
+    fenced
+  )
+  page.histograms(
+    "chronik_metadata_change_seconds",
+    "Time from proposing a metadata change until this node has applied it.",
+    1e-6,
+    [[{}, measures.proposals]]
+  )
 }
 
 /** Adds the health metrics, which come from the same report as `cluster status`. */
@@ -73,5 +84,10 @@ export const replicaMetrics = (page: MetricPage, replication: Replication | unde
     "Follower lag in records, summed over the partitions led by this node.",
     of("records")
   )
-  page.labelled("chronik_replica_lag_records_max", "gauge", "Largest follower lag in records among the partitions led by this node.", of("most"))
+  page.labelled(
+    "chronik_replica_lag_records_max",
+    "gauge",
+    "Largest follower lag in records among the partitions led by this node.",
+    of("most")
+  )
 }

@@ -39,7 +39,9 @@ export const metricsPage = Effect.gen(function* () {
   const metadata = yield* MetadataStore
   const partitions = yield* Partitions
   const image = metadata.image()
-  page.labelled("chronik_node_info", "gauge", "Always 1. The labels give the node id and the cluster id.", [[{ node: nodeId, cluster: image.clusterId }, 1]])
+  page.labelled("chronik_node_info", "gauge", "Always 1. The labels give the node id and the cluster id.", [
+    [{ node: nodeId, cluster: image.clusterId }, 1]
+  ])
   requestMetrics(page, measures)
   networkMetrics(page, (yield* KafkaListener).stats, (yield* ClientQuotas).muted())
   const wal = yield* Wal

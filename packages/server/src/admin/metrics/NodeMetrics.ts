@@ -10,10 +10,19 @@ export const processMetrics = (page: MetricPage): void => {
   const use = processUse()
   page.counter("process_cpu_seconds_total", "CPU time of all threads of the process.", use.cpuSeconds)
   page.gauge("process_resident_memory_bytes", "Resident memory of the process.", use.residentBytes)
-  page.gauge("process_start_time_seconds", "Start time of the process, in seconds since the Unix epoch.", use.startedSeconds)
-  if (use.openFiles !== undefined) page.gauge("process_open_fds", "Open file descriptors, including sockets.", use.openFiles)
+  page.gauge(
+    "process_start_time_seconds",
+    "Start time of the process, in seconds since the Unix epoch.",
+    use.startedSeconds
+  )
+  if (use.openFiles !== undefined)
+    page.gauge("process_open_fds", "Open file descriptors, including sockets.", use.openFiles)
   page.gauge("chronik_heap_bytes", "Memory used by the JavaScript heap.", use.heapBytes)
-  page.gauge("chronik_external_memory_bytes", "Memory used outside the JavaScript heap, such as buffers.", use.externalBytes)
+  page.gauge(
+    "chronik_external_memory_bytes",
+    "Memory used outside the JavaScript heap, such as buffers.",
+    use.externalBytes
+  )
 }
 
 export const loopMetrics = (page: MetricPage, { delays, collections }: LoopWatch = loopWatch): void => {
@@ -53,5 +62,9 @@ export const fiberMetrics = (page: MetricPage, fibers: FiberRegistry): void => {
     "Fiber restarts after a failure, by component.",
     of(({ restarts }) => restarts)
   )
-  page.gauge("chronik_fibers_given_up", "Fibers that failed too often and are no longer restarted. Counts at most 100.", fibers.givenUp)
+  page.gauge(
+    "chronik_fibers_given_up",
+    "Fibers that failed too often and are no longer restarted. Counts at most 100.",
+    fibers.givenUp
+  )
 }

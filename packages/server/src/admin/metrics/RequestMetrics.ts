@@ -10,7 +10,8 @@ const MICROS = 1e-6
 export const requestMetrics = (page: MetricPage, measures: MeasureSet): void => {
   page.histograms(
     "chronik_request_duration_seconds",
-    "Time from receiving a complete request until its response is ready, by API. Includes the intentional " + "waits of Fetch and JoinGroup.",
+    "Time from receiving a complete request until its response is ready, by API. Includes the intentional " +
+      "waits of Fetch and JoinGroup.",
     MICROS,
     measures.requests().map(([key, histogram]) => [{ api: apiName(key) }, histogram] as const)
   )
@@ -22,7 +23,8 @@ export const requestMetrics = (page: MetricPage, measures: MeasureSet): void => 
   )
   page.histograms(
     "chronik_produce_stage_seconds",
-    "Produce latency by stage: append (to the in-memory log), write (until the WAL block is written), sync " + "(until fsync completes), replicate (until a majority has the records).",
+    "Produce latency by stage: append (to the in-memory log), write (until the WAL block is written), sync " +
+      "(until fsync completes), replicate (until a majority has the records).",
     MICROS,
     [
       [{ stage: "append" }, measures.produceAppend],
@@ -39,7 +41,11 @@ export const requestMetrics = (page: MetricPage, measures: MeasureSet): void => 
 export const networkMetrics = (page: MetricPage, stats: TrafficStats, muted: number): void => {
   page.gauge("chronik_connections", "Open client connections.", stats.connectionsOpen)
   page.counter("chronik_connections_accepted_total", "Client connections accepted.", stats.connectionsAccepted)
-  page.counter("chronik_connections_refused_total", "Client connections rejected because of a connection limit.", stats.connectionsRefused)
+  page.counter(
+    "chronik_connections_refused_total",
+    "Client connections rejected because of a connection limit.",
+    stats.connectionsRefused
+  )
   page.labelled("chronik_connections_closed_total", "counter", "Client connections closed by the node, by reason.", [
     [{ reason: "malformed" }, stats.closedMalformed],
     [{ reason: "stuck" }, stats.closedStuck],

@@ -16,18 +16,32 @@ export const walMetrics = (page: MetricPage, stats: WalStats, segmentBytes: numb
   page.histograms("chronik_wal_block_bytes", "Size of a WAL block, which one fsync makes durable.", 1, [
     [{}, measures.walBytes]
   ])
-  page.histograms("chronik_wal_block_frames", "WAL records (batches and other entries) per block.", 1, [[{}, measures.walFrames]])
+  page.histograms("chronik_wal_block_frames", "WAL records (batches and other entries) per block.", 1, [
+    [{}, measures.walFrames]
+  ])
   page.counter("chronik_wal_stalls_total", "WAL fsyncs that took longer than 250 ms.", measures.walStalls)
-  page.gauge("chronik_wal_waiting_seconds", "Time that the WAL has been waiting for the current disk operation.", stats.waitingMicros * MICROS)
+  page.gauge(
+    "chronik_wal_waiting_seconds",
+    "Time that the WAL has been waiting for the current disk operation.",
+    stats.waitingMicros * MICROS
+  )
   page.gauge("chronik_wal_pending_bytes", "Bytes in the WAL that are not yet durable.", stats.pendingBytes)
   page.gauge("chronik_wal_bytes", "Disk space used by the WAL's files.", stats.segments * segmentBytes)
-  page.gauge("chronik_wal_full", "1 while the WAL is full and produce requests are rejected, otherwise 0.", stats.full ? 1 : 0)
+  page.gauge(
+    "chronik_wal_full",
+    "1 while the WAL is full and produce requests are rejected, otherwise 0.",
+    stats.full ? 1 : 0
+  )
 }
 
 export const diskMetrics = (page: MetricPage, space: DiskSpace | undefined): void => {
   if (space === undefined) return
   page.gauge("chronik_disk_total_bytes", "Size of the file system that holds the data directory.", space.totalBytes)
-  page.gauge("chronik_disk_free_bytes", "Free space on the file system that holds the data directory.", space.usableBytes)
+  page.gauge(
+    "chronik_disk_free_bytes",
+    "Free space on the file system that holds the data directory.",
+    space.usableBytes
+  )
 }
 
 export const scrubMetrics = (page: MetricPage, scrub: ScrubStats): void => {

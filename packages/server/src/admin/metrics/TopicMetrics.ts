@@ -69,8 +69,16 @@ export const topicMetrics = Effect.fnUntraced(function* (
   }
   nameTopics(measures.namedTopics, topics)
   partitionMetrics(page, counts, image, measures)
-  page.counter("chronik_in_bytes_total", "Bytes appended by producers and coordinators.", measures.pastBytes + all.inBytes)
-  page.counter("chronik_in_records_total", "Records appended by producers and coordinators.", measures.pastRecords + all.inRecords)
+  page.counter(
+    "chronik_in_bytes_total",
+    "Bytes appended by producers and coordinators.",
+    measures.pastBytes + all.inBytes
+  )
+  page.counter(
+    "chronik_in_records_total",
+    "Records appended by producers and coordinators.",
+    measures.pastRecords + all.inRecords
+  )
   const of = (value: (sums: TopicSums) => number) =>
     Array.from(measures.namedTopics, (topic) => [{ topic }, value(topics.get(topic)!)] as const)
   const limit = `Limited to the ${TOPICS_MAX} busiest topics.`
@@ -115,9 +123,21 @@ const partitionMetrics = (
   for (const topic of image.topics()) for (const { leader } of topic.partitions) if (leader < 0) leaderless++
   page.gauge("chronik_partitions", "Partitions with a replica on this node.", counts.here)
   page.gauge("chronik_partitions_led", "Partitions led by this node.", counts.led)
-  page.gauge("chronik_partitions_offline", "Partitions on this node that have failed and reject all requests.", counts.offline)
-  page.gauge("chronik_partitions_leaderless", "Partitions in the cluster without a leader, as seen by this node.", leaderless)
-  page.gauge("chronik_partitions_under_min_isr", "Partitions led by this node that reject acks=all because too few replicas are in sync.", counts.underMinIsr)
+  page.gauge(
+    "chronik_partitions_offline",
+    "Partitions on this node that have failed and reject all requests.",
+    counts.offline
+  )
+  page.gauge(
+    "chronik_partitions_leaderless",
+    "Partitions in the cluster without a leader, as seen by this node.",
+    leaderless
+  )
+  page.gauge(
+    "chronik_partitions_under_min_isr",
+    "Partitions led by this node that reject acks=all because too few replicas are in sync.",
+    counts.underMinIsr
+  )
   page.counter("chronik_out_bytes_total", "Bytes of records sent to consumers.", measures.fetchedBytes)
   page.histograms(
     "chronik_takeover_seconds",

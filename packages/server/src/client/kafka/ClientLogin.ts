@@ -85,6 +85,9 @@ const scram = Effect.fnUntraced(function* (
   const answer = yield* say(`${final},p=${base64(proof)}`)
   const signature = /^v=([A-Za-z0-9+/]+=*)/.exec(answer)?.[1]
   if (signature === undefined || !sameHash(fromBase64(signature), serverSignature)) {
-    return yield* refused(connection, "its SCRAM signature is invalid, so it does not know the password. Is this the right broker?")
+    return yield* refused(
+      connection,
+      "its SCRAM signature is invalid, so it does not know the password. Is this the right broker?"
+    )
   }
 })

@@ -295,7 +295,11 @@ const alterReassignments = (
       const answer = yield* connection.request(AlterPartitionReassignmentsApi, request, client.timeoutMs)
       if (answer.errorCode !== ErrorCode.NONE) {
         const names = topics.map(({ name }) => name)
-        return yield* brokerError(answer.errorCode, `Reassigning partitions of ${names.join(", ")}`, answer.errorMessage)
+        return yield* brokerError(
+          answer.errorCode,
+          `Reassigning partitions of ${names.join(", ")}`,
+          answer.errorMessage
+        )
       }
       return answer.responses.flatMap(({ name, partitions }) => partitions.map((result) => ({ name, ...result })))
     })
@@ -343,7 +347,9 @@ const missing = (
 ): Array<Refused> => {
   const count = replicas.length - (move?.removing.length ?? 0)
   if (move === undefined || count === factor) return []
-  const reason = `It is being reassigned to ${count} ${count === 1 ? "replica" : "replicas"}. Try again when that ` + "reassignment has finished, or cancel it."
+  const reason =
+    `It is being reassigned to ${count} ${count === 1 ? "replica" : "replicas"}. Try again when that ` +
+    "reassignment has finished, or cancel it."
   return [{ topic, partition, reason }]
 }
 

@@ -122,7 +122,8 @@ export class Connection {
     if (version < bounds.minVersion || !api.serves(version)) {
       return clientError(
         "unsupported",
-        `The broker ${this.address} supports ${api.name} versions ${bounds.minVersion}-${bounds.maxVersion}, ` + `but this client supports versions up to ${api.maxVersion}.`
+        `The broker ${this.address} supports ${api.name} versions ${bounds.minVersion}-${bounds.maxVersion}, ` +
+          `but this client supports versions up to ${api.maxVersion}.`
       )
     }
     return version
@@ -166,7 +167,10 @@ export class Connection {
     const correlationId = readInt32(bytes, start)
     if (entry === undefined || entry.correlationId !== correlationId) {
       this.close(
-        clientError("protocol", `The broker ${this.address} sent a response with the unexpected correlation id ${correlationId}.`)
+        clientError(
+          "protocol",
+          `The broker ${this.address} sent a response with the unexpected correlation id ${correlationId}.`
+        )
       )
       return
     }
@@ -310,7 +314,10 @@ const negotiate = Effect.fnUntraced(function* (connection: Connection) {
   const first = yield* apiVersions(connection, API_VERSIONS_FIRST, ask)
   const answer = first ?? (yield* apiVersions(connection, 0, {}))
   if (answer === undefined) {
-    return yield* clientError("unsupported", `The broker ${connection.address} supports no version of ApiVersions that this client knows.`)
+    return yield* clientError(
+      "unsupported",
+      `The broker ${connection.address} supports no version of ApiVersions that this client knows.`
+    )
   }
   if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "ApiVersions")
   return new Map(answer.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, { minVersion, maxVersion }]))

@@ -97,7 +97,8 @@ export function visitBatches(
   let pos = 0
   while (bytes.length - pos >= RecordBatch.HEADER_BYTES) {
     const size = RecordBatch.sizeInBytes(bytes, pos)
-    if (size < RecordBatch.HEADER_BYTES) return clientError("protocol", `A batch has the invalid size of ${size} bytes.`)
+    if (size < RecordBatch.HEADER_BYTES)
+      return clientError("protocol", `A batch has the invalid size of ${size} bytes.`)
     if (pos + size > bytes.length) break
     if (!RecordBatch.verifyCrc(bytes, pos)) {
       return clientError("protocol", `The batch at offset ${RecordBatch.baseOffset(bytes, pos)} has an invalid CRC.`)

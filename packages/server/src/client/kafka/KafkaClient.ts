@@ -173,7 +173,9 @@ export class KafkaClient {
         ? error
         : clientError(
             "advertised",
-            `The cluster advertises ${broker.host}:${broker.port}, but this host cannot connect to it ` + `(${error.message.replace(/\.$/, "")}). Either that broker is down, or it must be started with an ` + "--advertised-addr that its clients can reach."
+            `The cluster advertises ${broker.host}:${broker.port}, but this host cannot connect to it ` +
+              `(${error.message.replace(/\.$/, "")}). Either that broker is down, or it must be started with an ` +
+              "--advertised-addr that its clients can reach."
           )
     )
   }
@@ -396,7 +398,8 @@ const noLeader = (topic: string, { partitionIndex, replicaNodes }: PartitionMeta
   brokerError(
     ErrorCode.LEADER_NOT_AVAILABLE,
     `Partition ${partitionIndex} of ${topic}`,
-    `none of its replicas (on ${replicaNodes.join(", ")}) is the leader; "cluster status" shows which nodes ` + "are down"
+    `none of its replicas (on ${replicaNodes.join(", ")}) is the leader; "cluster status" shows which nodes ` +
+      "are down"
   )
 
 /**

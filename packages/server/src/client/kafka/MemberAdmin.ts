@@ -47,7 +47,12 @@ const topicsOf = (partitions: ClusterStatus["partitions"]): string => {
 export const leavingProblem = ({ partitions }: ClusterStatus, node: number): string | undefined => {
   const stuck = partitions.filter(({ leader, replicas }) => leader < 0 && replicas.includes(node))
   if (stuck.length === 0) return undefined
-  return `Node ${node} cannot leave yet: partitions of ${topicsOf(stuck)} have no leader to copy from. Start the ` + "nodes that hold them. If their disks are lost, elect a surviving replica with " + `unclean.leader.election.enable=true. If no replica survives, run "cluster reset-partition ` + `${stuck[0]!.topic} --partition ${stuck[0]!.partition}". Both lose records.`
+  return (
+    `Node ${node} cannot leave yet: partitions of ${topicsOf(stuck)} have no leader to copy from. Start the ` +
+    "nodes that hold them. If their disks are lost, elect a surviving replica with " +
+    `unclean.leader.election.enable=true. If no replica survives, run "cluster reset-partition ` +
+    `${stuck[0]!.topic} --partition ${stuck[0]!.partition}". Both lose records.`
+  )
 }
 
 /**
@@ -62,7 +67,10 @@ export const removalProblem = (
   const left = nodes.filter((one) => one.node !== node && one.alive).length
   const narrow = partitions.filter(({ replicas }) => replicas.includes(node) && replicas.length > left)
   if (narrow.length === 0) return undefined
-  return `Without node ${node} there are too few nodes for all replicas of ${topicsOf(narrow)}. Add a node first, or ` + `accept one replica fewer with ${anyway}.`
+  return (
+    `Without node ${node} there are too few nodes for all replicas of ${topicsOf(narrow)}. Add a node first, or ` +
+    `accept one replica fewer with ${anyway}.`
+  )
 }
 
 /** Returns an error message if the cluster cannot give a topic this replication factor. */
@@ -70,7 +78,10 @@ export const factorProblem = ({ nodes }: ClusterStatus, topic: string, factor: n
   if (factor < 1) return `${topic} cannot have ${factor} replicas: it needs at least one.`
   const live = nodes.filter(({ alive }) => alive).length
   if (factor <= live) return undefined
-  return `${topic} cannot have ${factor} replicas: only ${live} ${live === 1 ? "node is" : "nodes are"} up. Add a ` + "node first."
+  return (
+    `${topic} cannot have ${factor} replicas: only ${live} ${live === 1 ? "node is" : "nodes are"} up. Add a ` +
+    "node first."
+  )
 }
 
 /** Asks a voter to become the controller. Returns once the transfer has been requested. */

@@ -80,7 +80,9 @@ export const openTransactions = (
         const found = topics[0]?.partitions[0]
         const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
         if (found === undefined || code !== ErrorCode.NONE) {
-          return Effect.fail(brokerError(code, `Describing the producers of ${topic}-${partition}`, found?.errorMessage))
+          return Effect.fail(
+            brokerError(code, `Describing the producers of ${topic}-${partition}`, found?.errorMessage)
+          )
         }
         return Effect.succeed(
           found.activeProducers

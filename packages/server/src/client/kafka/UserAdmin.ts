@@ -28,7 +28,8 @@ export const DEFAULT_ITERATIONS = SCRAM_ITERATIONS_DEFAULT
 /** Returns an error message if the user name is invalid. */
 export const nameProblem = (name: string): string | undefined =>
   name.trim() !== name || /[\p{Cc}\p{Cf}]/u.test(name) || name === ""
-    ? `"${name}" is not a valid user name: it is empty, has leading or trailing spaces, or contains invisible ` + "characters."
+    ? `"${name}" is not a valid user name: it is empty, has leading or trailing spaces, or contains invisible ` +
+      "characters."
     : undefined
 
 const nameOf = (number: number): string =>
