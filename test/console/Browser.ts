@@ -1,4 +1,4 @@
-/** A real browser without a window, where the machine has one. Tests only. */
+/** A headless browser for tests, if the host has one. */
 import { existsSync } from "node:fs"
 import { type Browser, chromium, type Page } from "playwright-core"
 
@@ -6,13 +6,13 @@ const PROGRAM = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/goo
 
 export const hasBrowser = PROGRAM !== undefined
 
-/** A sandbox inside a container, as root, is refused by the system. */
+/** Launches the browser without its sandbox, which the system does not allow for root in a container. */
 export const openBrowser = (): Promise<Browser> =>
   chromium.launch({ executablePath: PROGRAM!, args: ["--no-sandbox", "--disable-gpu"] })
 
 export interface Watched {
   readonly page: Page
-  /** What the page's console was told, exceptions and violations of its policy among it. */
+  /** The page's console errors and warnings, including exceptions and policy violations. */
   readonly complaints: ReadonlyArray<string>
   readonly asked: ReadonlyArray<string>
 }

@@ -1,4 +1,4 @@
-/** The web console in a real browser, before a real node. */
+/** The web console in a real browser, against a real node. */
 import { createServer, type Server } from "node:http"
 import type { AddressInfo } from "node:net"
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
@@ -13,7 +13,7 @@ const MARKUP = '<img src="/x" onerror="document.title = 1"><b>bold</b>'
 
 const urlOf = (node: RunningNode): string => `http://localhost:${node.report.admin!.port}/`
 
-/** Reads all of a topic and leaves. */
+/** Consumes a whole topic, and then leaves the group. */
 async function consume(node: RunningNode, groupId: string, topic: string, records: number): Promise<void> {
   const consumer = new Kafka({ brokers: [node.bootstrap], logLevel: logLevel.NOTHING }).consumer({ groupId })
   await consumer.connect()
@@ -38,7 +38,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await node?.close()
   })
 
-  it("makes a topic, writes and tails records, shows where the time went, and resets a group", async () => {
+  it("creates a topic, writes and tails records, shows a trace, and resets a group", async () => {
     const { page, complaints, asked } = await openPage(browser, urlOf(node))
     await page.getByRole("heading", { name: "Ready for the first topic" }).waitFor()
 
@@ -56,7 +56,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await page.getByRole("button", { name: "Send" }).click()
     await page.getByText(/^Committed at offset 0 of partition \d\.$/).waitFor()
     await page.keyboard.press("Escape")
-    // It comes by the tail that is open, and is text.
+    // The record arrives through the live tail, and is rendered as text.
     const row = page.locator(".records li")
     await row.waitFor()
     expect(await row.locator(".value").textContent()).toBe(MARKUP)
@@ -68,7 +68,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await page.getByLabel("API").selectOption("Produce")
     const trace = page.locator(".traces li").first()
     await trace.getByRole("button").click()
-    // Received, appended, written: each a bar of its own.
+    // Each stage has its own bar.
     await trace.locator(".waterfall .stage").nth(2).waitFor()
     expect(await trace.locator(".whole").innerText()).toContain("orders-")
 
@@ -78,7 +78,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await page.getByRole("heading", { name: "No lag" }).waitFor()
     await page.getByRole("button", { name: "Reset" }).click()
     const dialog = page.getByRole("dialog")
-    // What would be, before it is.
+    // The preview appears before the reset.
     await dialog.locator(".preview td").first().waitFor()
     await dialog.getByRole("button", { name: "Reset" }).click()
     await dialog.getByText(/partitions? reset\.$/).waitFor()
@@ -90,7 +90,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     expect(await page.title()).toBe("chronik-effect")
   })
 
-  it("shows every page without a complaint", async () => {
+  it("shows every page without errors", async () => {
     const { page, complaints } = await openPage(browser, urlOf(node))
     const pages = [
       ["cluster", "Nodes"],
@@ -121,7 +121,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     }
   })
 
-  it("is no way in for a page of another origin", async () => {
+  it("rejects requests from a page of another origin", async () => {
     const foreign = await serve("<!doctype html><title>foreign</title>")
     const { page } = await openPage(browser, `http://localhost:${(foreign.address() as AddressInfo).port}/`)
     const attempts = await page.evaluate(async (url) => {
@@ -143,14 +143,14 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
         )
       ])
     }, urlOf(node))
-    // The browser keeps the answers from the page, and the node did nothing.
+    // The browser hides the responses from the page, and the node did nothing.
     expect(attempts).toEqual(["TypeError: Failed to fetch", "opaque 0 ", "TypeError: Failed to fetch"])
     const topics = await fetch(`${urlOf(node)}api/Topics?search=planted`)
     expect(await topics.json()).toEqual({ topics: [], leftOut: 0 })
     foreign.close()
   })
 
-  it("asks for the key where the node has one", async () => {
+  it("asks for the admin key if the node has one", async () => {
     const locked = await startNode({ admin: { ...ANY_PORT, key: new TextEncoder().encode(KEY) } })
     const { page } = await openPage(browser, urlOf(locked))
     await page.getByLabel("Admin key").fill("wrong")

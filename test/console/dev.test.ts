@@ -1,12 +1,12 @@
-/** A cluster that is there to be broken is broken, and mended, from its console. */
+/** Injects faults into the nodes of `cluster dev` from the console, and recovers them. */
 import { expect, it } from "vitest"
 import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
 import { hasBrowser, openBrowser, openPage } from "./Browser.ts"
 
-/** From a node's Kafka port to the one for operators. */
+/** The offset from a node's Kafka port to its admin port. */
 const ADMIN = 2_000
 
-it.skipIf(!hasBrowser)("cuts, pauses, kills and starts a node", { timeout: PATIENCE_MS }, async () => {
+it.skipIf(!hasBrowser)("isolates, pauses, kills and starts a node", { timeout: PATIENCE_MS }, async () => {
   const cluster = await DevCluster.start()
   const browser = await openBrowser()
   try {
@@ -29,10 +29,10 @@ it.skipIf(!hasBrowser)("cuts, pauses, kills and starts a node", { timeout: PATIE
     await state(3, "down")
     await press("Start node 3")
     await state(3, "up")
-    // The one that answers is not to be stopped from its own page.
+    // The node that serves the page cannot be stopped from it.
     expect(await page.getByRole("button", { name: /node 1$/ }).count()).toBe(0)
     expect(complaints).toEqual([])
-    // The same from a terminal.
+    // The command line sees the same state.
     expect(await cluster.order("mend", 2)).toMatchObject({ code: 1, stderr: expect.stringContaining("is not cut off") })
   } finally {
     await browser.close()

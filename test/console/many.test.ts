@@ -1,4 +1,4 @@
-/** The console stays quick where there is a lot: 10,000 topics and 10,000 groups. */
+/** The console stays responsive with 10,000 topics and 10,000 groups. */
 import { setGroupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
@@ -11,7 +11,7 @@ import { runningMs } from "../support/Time.ts"
 import { hasBrowser, openBrowser, openPage } from "./Browser.ts"
 
 const MANY = 10_000
-/** Usual: less than a second, on two cores that tests share. */
+/** It usually takes less than a second, on two cores shared with other tests. */
 const LIMIT_MS = 5_000
 
 const names = (prefix: string) => Array.from({ length: MANY }, (_, i) => `${prefix}-${String(i).padStart(5, "0")}`)
@@ -31,7 +31,7 @@ async function fill(node: RunningNode): Promise<void> {
   await Effect.runPromise(Effect.scoped(commitAll))
 }
 
-/** From the key to the rows, and from a word in the search to the one row that has it. */
+/** Measures the time from a key press to the page's rows, and from a search to its one matching row. */
 async function timed(page: Page, key: string, first: string, last: string): Promise<ReadonlyArray<number>> {
   const beganMs = runningMs()
   await page.keyboard.press(key)
@@ -45,7 +45,7 @@ async function timed(page: Page, key: string, first: string, last: string): Prom
   return [openedMs - beganMs, foundMs - openedMs]
 }
 
-it.skipIf(!hasBrowser)("opens and searches among 10,000 topics and 10,000 groups at once", async () => {
+it.skipIf(!hasBrowser)("quickly opens and searches 10,000 topics and 10,000 groups", async () => {
   const node = await startNode({ admin: ANY_PORT })
   const browser = await openBrowser()
   try {

@@ -1,9 +1,11 @@
 /**
- * The command line with a disk and an event loop that can be slowed down from outside: a test writes what it wants into `fault.json` in
- * the data directory and sends SIGUSR2; the file is gone when it is in force.
+ * The command line with injectable disk and event loop faults. A test writes the fault to `fault.json` in the data
+ * directory and sends SIGUSR2. The file is deleted once the fault is in effect.
  *
- * `{ "syncMs": 300 }`: each fdatasync takes so much longer. `{ "blockMs": 400 }`: the loop stands still for so long, once.
- * `{ "disk": "stalled" }`: no fdatasync returns until the next order. `{ "disk": "full" }`: no file grows until then.
+ * - `{ "syncMs": 300 }`: each fdatasync takes that much longer.
+ * - `{ "blockMs": 400 }`: the event loop stalls once, for that long.
+ * - `{ "disk": "stalled" }`: no fdatasync returns until the next fault file.
+ * - `{ "disk": "full" }`: no file can grow until the next fault file.
  */
 import fs from "node:fs"
 import { syncBuiltinESMExports } from "node:module"
@@ -21,7 +23,7 @@ fs.fdatasync = (descriptor, done) => {
   else fdatasync(descriptor, syncMs === 0 ? done : (error) => setTimeout(done, syncMs, error))
 }
 
-/** Only the broker's storage writes at a position. */
+/** Only the broker's storage uses positional writes. */
 const lacksSpace = (descriptor, _bytes, _start, length, position) =>
   disk === "full" && typeof position === "number" && position + length > fs.fstatSync(descriptor).size
 const noSpace = () => Object.assign(new Error("no space left on device"), { code: "ENOSPC" })

@@ -1,5 +1,6 @@
 /**
- * A slow request says what made it slow: real processes, in which a disk, an event loop and a client are held up on purpose.
+ * The trace of a slow request names the cause. The tests use real processes, and deliberately stall a disk, an event
+ * loop and a client.
  */
 import { existsSync, writeFileSync } from "node:fs"
 import { connect, type Socket } from "node:net"
@@ -23,7 +24,7 @@ const FAULTS_MS = [300, 600, 1_200, 2_400, 4_800] as const
 
 let nodes: Nodes
 let admins: ReadonlyArray<AdminApi>
-/** Counted from 0. */
+/** The zero-based index of the leader. */
 let leader: number
 let topicId: string
 
@@ -33,7 +34,7 @@ const adminOf = ({ output }: BrokerProcess): AdminApi => {
   return connectAdmin({ address })
 }
 
-/** A port that was free may be taken by a connection of somebody else before a node has it. */
+/** Starts the nodes. It retries if another connection takes a free port before a node binds it. */
 const startNodes = async (): Promise<Nodes> => {
   const made = await Nodes.make({ links: false, args: ["--admin-port", "0"], entry: ENTRY })
   try {
@@ -50,7 +51,7 @@ beforeAll(async () => {
   nodes = await startNodes()
   await whole(nodes.bootstrap, PATIENCE_MS)
   admins = nodes.processes.map(adminOf)
-  // With three of three in sync, none of them can be slow unnoticed.
+  // With min.insync.replicas=3, every slow replica delays the request.
   const configs = { "min.insync.replicas": "3", "max.message.bytes": "4000000" }
   await admins[0]!.createTopic({ topic: TOPIC, partitions: 1, replicationFactor: 3, configs })
   await whole(nodes.bootstrap, PATIENCE_MS)
@@ -59,7 +60,7 @@ beforeAll(async () => {
 }, PATIENCE_MS)
 afterAll(() => nodes.dispose())
 
-/** A machine with other things to do may have changed who leads. */
+/** Finds the current leader, which may have changed on a busy host. */
 const findLeader = async (): Promise<void> => {
   await whole(nodes.bootstrap, PATIENCE_MS)
   leader = (await admins[0]!.topic({ topic: TOPIC })).partitions[0]!.leader - 1
@@ -76,11 +77,14 @@ const hold = async (node: number, fault: { readonly syncMs?: number; readonly bl
   while (existsSync(file)) await nextRound()
 }
 
-/** Of those that came after `startedMs`: what a busy machine held up before is no answer. */
+/** Returns the slowest request since `startedMs`. Earlier requests may have been delayed by a busy host. */
 const slowest = async (api: string, startedMs: number): Promise<Trace | undefined> =>
   (await admins[leader]!.traces({ api, limit: 200 })).find(({ atMs }) => atMs >= startedMs)
 
-/** The machine has stalls of its own, and a trace is right to name the longest: a fault that one of them has outlasted is made longer. */
+/**
+ * Injects a fault until a trace names it as the cause. The host has its own stalls, and a trace rightly names the
+ * longest, so the fault is lengthened on each attempt.
+ */
 const blaming = async (cause: () => RegExp, fault: (ms: number) => Promise<Trace | undefined>): Promise<Trace> => {
   let trace: Trace | undefined
   for (const ms of FAULTS_MS) {
@@ -91,7 +95,7 @@ const blaming = async (cause: () => RegExp, fault: (ms: number) => Promise<Trace
   return expect.fail(`no ${cause()} in ${JSON.stringify(trace, null, 1)}`)
 }
 
-it("a follower's disk", async () => {
+it("names a follower's slow disk", async () => {
   const follower = () => (leader + 1) % 3
   const trace = await blaming(
     () => new RegExp(`Waiting for fsync on node ${follower() + 1}:`),
@@ -109,16 +113,17 @@ it("a follower's disk", async () => {
   expect(new Set(trace.spans.filter(({ kind }) => kind === "replica").map(({ node }) => node)).size).toBe(2)
 })
 
-it("the leader's event loop", async () => {
+it("names a stall of the leader's event loop", async () => {
   await blaming(
     () => new RegExp(`Event loop stall on node ${leader + 1}:`),
     async (blockMs) => {
-      // A connection that stands: a client that had to ask something first would send its records after the stall.
+      // Use an established connection: a client that had to send another request first would send its records after the
+      // stall.
       using peer = await Peer.connect(nodes.processes[leader]!.port)
       const send = (value: string) => Requests.produce(peer, { name: TOPIC, topicId }, Requests.batchOf([value]))
       await send("connected")
       const started = Date.now()
-      // The order is taken first and carried out next: what is sent from then on arrives while nobody reads.
+      // The node confirms the fault and then stalls, so this request arrives while the node is not reading.
       await hold(leader, { blockMs })
       await send("stalled")
       return slowest("Produce", started)
@@ -126,7 +131,7 @@ it("the leader's event loop", async () => {
   )
 })
 
-it("a client that does not read", async () => {
+it("names a client that does not read its response", async () => {
   const value = "x".repeat(700_000)
   for (let i = 0; i < 12; i++) await produce(value)
   const isStuck = async () =>
@@ -138,7 +143,7 @@ it("a client that does not read", async () => {
       const socket = connect(nodes.processes[leader]!.port, "127.0.0.1")
       socket.pause()
       for (const part of fetchAll()) socket.write(part)
-      // A short answer is the refusal of a node that leads no longer.
+      // A short response is an error from a node that is no longer the leader.
       while (!(await isStuck())) if (isShort(socket)) return void socket.destroy()
       const until = performance.now() + deafMs
       while (performance.now() < until) await produce("others go on")
@@ -149,13 +154,13 @@ it("a client that does not read", async () => {
   expect(trace.clientId).toBe("sleepy")
 })
 
-it("and what happened: a leader that is gone, and who leads now", async () => {
+it("reports events for a failed leader and its successor", async () => {
   await findLeader()
   const [other] = admins.filter((_, node) => node !== leader)
   const fromMs = Date.now()
   await nodes.processes[leader]!.end()
   const kinds = new Set<string>()
-  // The others may have noticed before anybody asks.
+  // The events may have occurred before the stream starts.
   for await (const event of other!.events({ kinds: ["node-lost", "leader-changed"], last: 100 })) {
     if (event.atMs < fromMs) continue
     if (event.kind === "node-lost" ? event.subject === leader + 1 : event.topic === TOPIC) kinds.add(event.kind)

@@ -1,4 +1,4 @@
-/** The dashboard and the alert rules use what a node measures, and Prometheus understands them. */
+/** The dashboard and the alert rules use only metrics that a node exports, and Prometheus accepts their expressions. */
 import { spawnSync } from "node:child_process"
 import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -20,14 +20,14 @@ JSON.parse(dashboard, (key, value) => {
   return value
 })
 
-/** Metrics that a text names, by their families. */
+/** Returns the metric families that a text mentions. */
 const named = (text: string): ReadonlyArray<string> =>
   [...new Set(text.match(/\b(chronik|process)_[a-z_]+/g))]
     .map((name) => name.replace(/_(bucket|sum|count)$/, ""))
     .sort()
 
-it("names only what a node measures", async () => {
-  // On a real disk, whose space is among it.
+it("uses only metrics that a node exports", async () => {
+  // A real disk is needed for the disk space metrics.
   using dataDir = mkdtempDisposableSync(join(tmpdir(), "chronik-monitoring-"))
   const node = layer({ ...defaultNodeConfig, kafkaPort: 0, dataDir: dataDir.path, logLevel: "error" })
   const page = await Effect.runPromise(
@@ -41,7 +41,7 @@ it("names only what a node measures", async () => {
   expect([missing(alerts), missing(dashboard)]).toEqual([[], []])
 })
 
-it.skipIf(spawnSync("promtool", ["--version"]).error !== undefined)("Prometheus takes every expression", () => {
+it.skipIf(spawnSync("promtool", ["--version"]).error !== undefined)("Prometheus accepts every expression", () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-rules-"))
   const check = (rules: string) => {
     const file = join(folder.path, "rules.yml")
@@ -52,7 +52,7 @@ it.skipIf(spawnSync("promtool", ["--version"]).error !== undefined)("Prometheus 
   }
   expect(check(alerts)).toContain("SUCCESS")
   expect(expressions.length).toBeGreaterThan(20)
-  // Grafana puts the interval in.
+  // Grafana substitutes the interval.
   const rules = expressions.map((expr, i) => ({
     record: `panel_${i}`,
     expr: expr.replaceAll("$__rate_interval", "1m")

@@ -1,4 +1,4 @@
-/** What a node sends to a collector, as a real collector understands it. */
+/** Tests a node's OTLP export against a real OpenTelemetry collector. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import { existsSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -9,7 +9,7 @@ import { settle } from "../../packages/cli/src/settings/Sources.ts"
 import { ANY_PORT, ask, startNode } from "../../packages/server/test/admin/Node.ts"
 import { freePort } from "../support/Ports.ts"
 
-/** Takes OTLP on `port` and writes what it understood into two files. */
+/** Starts a collector that receives OTLP on `port`, and writes the traces and the metrics to two files. */
 function startCollector(folder: string, port: number): ChildProcess {
   const exporter = (name: string) => ({ path: join(folder, `${name}.json`), flush_interval: "100ms" })
   const config = {
@@ -23,7 +23,7 @@ function startCollector(folder: string, port: number): ChildProcess {
       }
     }
   }
-  // YAML takes JSON.
+  // JSON is valid YAML.
   writeFileSync(join(folder, "config.yaml"), JSON.stringify(config))
   return spawn("otelcol", ["--config", `file:${join(folder, "config.yaml")}`], {
     stdio: ["ignore", "ignore", "inherit"]
@@ -55,7 +55,7 @@ it.skipIf(spawnSync("otelcol", ["--version"]).error !== undefined).each([
   using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-otlp-"))
   const port = await freePort()
   const collector = startCollector(folder.path, port)
-  // Any answer says that it listens.
+  // Any response shows that the collector is listening.
   await vi.waitFor(() => fetch(`http://127.0.0.1:${port}/`), { timeout: 60_000, interval: 100 })
   const env = {
     OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${port}`,
@@ -69,7 +69,7 @@ it.skipIf(spawnSync("otelcol", ["--version"]).error !== undefined).each([
   try {
     const producer = new Kafka({ brokers: [node.bootstrap], logLevel: logLevel.NOTHING }).producer()
     await producer.connect()
-    // More than a sample has room for.
+    // More requests than the export of slow and recent requests would include.
     const followed = Array.from({ length: 120 }, (_, i) => `${String(i + 1).padStart(32, "0")}-${"7".repeat(16)}`)
     for (const parent of followed) {
       const messages = [{ value: "followed", headers: { traceparent: `00-${parent}-01` } }]
@@ -112,7 +112,7 @@ it.skipIf(spawnSync("otelcol", ["--version"]).error !== undefined).each([
       },
       { timeout: 60_000, interval: 200 }
     )
-    // The same as for Prometheus.
+    // The metric names are the same as for Prometheus.
     const page = (await ask(node, "/metrics")).text
     const names = [...page.matchAll(/^# TYPE (\S+)/gm)].map(([, name]) => name)
     expect(metrics.map(({ name }) => name).sort()).toEqual(names.sort())

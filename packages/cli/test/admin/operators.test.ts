@@ -36,7 +36,7 @@ it("gives a user a password and rights, and takes them", async () => {
   await expect(seen()).rejects.toThrow("Authentication failed")
   await refused(admin.deleteUser({ user: "alice" }), "NotFound", "no such user")
   await refused(admin.setPassword({ user: "alice", password: "" }), "InvalidInput", "is empty")
-  await refused(admin.setPassword({ user: "alice ", password: "x" }), "InvalidInput", "no name for a user")
+  await refused(admin.setPassword({ user: "alice ", password: "x" }), "InvalidInput", "not a valid user name")
   await refused(admin.createAcls({ acls: [{ ...allow, principal: "alice" }] }), "InvalidInput", "alice")
 })
 
@@ -62,7 +62,7 @@ it("shows transactions, and aborts only one that hangs", async () => {
   const hanging = await admin.hangingTransactions({ olderThanMs: 0 })
   const place = { topic: "booked", partition: 0, offset: 0 }
   expect(hanging).toMatchObject([place])
-  await refused(admin.abortTransaction({ ...place, offset: 1 }), "InvalidInput", "does not hang")
+  await refused(admin.abortTransaction({ ...place, offset: 1 }), "InvalidInput", "is not hanging")
   await admin.abortTransaction(hanging[0]!)
   expect(await fetchOne(peer, topic, { isolationLevel: 1 })).toMatchObject({ lastStableOffset: 1 })
   await refused(admin.abortTransaction(place), "NotFound", "No open transaction")

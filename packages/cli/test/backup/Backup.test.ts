@@ -303,7 +303,7 @@ describe("restore", () => {
     )
     expect(await restore("intact", "--topic", `intact=${topic}`)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining("holds other records")
+      stderr: expect.stringContaining("does not match the backup")
     })
     expect(await contentOf(target, topic)).toHaveLength(count)
     expect(await configsOf(target, topic)).toEqual({})
@@ -314,7 +314,10 @@ describe("restore", () => {
     interruptIn("Restoring")
     await restore("shared")
     await write(target, "shared", [record("other")])
-    expect(await restore("shared")).toMatchObject({ code: 1, stderr: expect.stringContaining("holds other records") })
+    expect(await restore("shared")).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("does not match the backup")
+    })
   })
 
   it("stores the request of a killed run only once, and notices another producer", async () => {

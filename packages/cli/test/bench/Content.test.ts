@@ -92,9 +92,9 @@ describe("readPlan", () => {
   it.each([
     [["--mode", "prodce"], 'Did you mean "produce"?'],
     [["--record-size", String(VALUE_BYTES_MIN - 1)], "from 20 to"],
-    [["--batch-size", "1000000", "--record-size", "1000"], "no broker takes such a request"],
+    [["--batch-size", "1000000", "--record-size", "1000"], "exceeds the request size limit"],
     [["--key", "fixed:"], "none, sequence, random"],
-    [["--idempotent", "--acks", "1"], "--idempotent needs --acks all"],
+    [["--idempotent", "--acks", "1"], "--idempotent requires --acks all"],
     [["--duration", "0"], "seconds from 0.1"],
     [["--compression", "lz5"], 'Did you mean "lz4"?']
   ])("%j is refused", (flags, sentence) => {

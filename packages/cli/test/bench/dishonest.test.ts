@@ -92,7 +92,7 @@ afterEach(() => vi.restoreAllMocks())
 it.each<[string, Cheat, string, number]>([
   ["honest", (batch) => [batch], " ok", 0],
   ["that forgets", () => [], "acknowledged records are missing", 1],
-  ["that stores twice", (batch) => [batch, batch], "records are there twice", 1],
+  ["that stores twice", (batch) => [batch, batch], "records are duplicated", 1],
   [
     "that changes a byte and makes the CRC fit",
     (batch) => {
@@ -109,7 +109,7 @@ it.each<[string, Cheat, string, number]>([
       batch[batch.length - 5] = batch[batch.length - 5]! ^ 1
       return [batch]
     },
-    "has a wrong CRC",
+    "has an invalid CRC",
     1
   ]
 ])("a broker %s is found out", async (_name, cheat, sentence, exitCode) => {

@@ -124,21 +124,21 @@ describe("with --kafka-env", () => {
   ])("takes the cluster id from %j", (env, unused) => {
     const { values, warnings } = settledWith(env)
     expect(values.clusterId).toBe("a")
-    expect(warnings).toEqual(unused.map((name) => `These variables have no effect here: ${name}.`))
+    expect(warnings).toEqual(unused.map((name) => `These variables have no effect in chronik-effect: ${name}.`))
   })
 
   it("names harmless variables once", () => {
     expect(settledWith({ KAFKA_HEAP_OPTS: "-Xmx1g", KAFKA_JMX_PORT: "9999" }).warnings).toEqual([
-      "These variables have no effect here: KAFKA_HEAP_OPTS, KAFKA_JMX_PORT."
+      "These variables have no effect in chronik-effect: KAFKA_HEAP_OPTS, KAFKA_JMX_PORT."
     ])
   })
 
   it.each([
-    [{ KAFKA_NODE_ID_COMMAND: "hostname" }, "KAFKA_NODE_ID_COMMAND holds a shell command"],
+    [{ KAFKA_NODE_ID_COMMAND: "hostname" }, "KAFKA_NODE_ID_COMMAND contains a shell command"],
     [{ KAFKA_OPTS: "-Djavax.net.ssl.trustStore=/ca.jks" }, "KAFKA_OPTS sets javax.net.ssl.trustStore"],
     [{ KAFKA_HEAP_OPTS: "-Xmx1g -Djavax.net.ssl.trustStore=/ca.jks" }, "KAFKA_HEAP_OPTS sets javax.net.ssl.trustStore"],
     [{ KAFKA_SUPER_USERS: "User:a", KAFKA_CFG_SUPER_USERS: "User:b" }, "give super.users different values"],
-    [{ KAFKA_SSL_KEY_CREDENTIALS: "creds" }, "KAFKA_SSL_KEY_CREDENTIALS file /etc/kafka/secrets/creds cannot be read"],
+    [{ KAFKA_SSL_KEY_CREDENTIALS: "creds" }, "Cannot read the KAFKA_SSL_KEY_CREDENTIALS file /etc/kafka/secrets/creds"],
     [{ KAFKA_TLS_OUTSIDE_CLIENT_AUTH: "required" }, "a listener that this node does not have"],
     [
       { KAFKA_LISTENERS: "SASL_PLAINTEXT://:9092", KAFKA_CLIENT_USERS: "a,b", KAFKA_CLIENT_PASSWORDS: "c" },

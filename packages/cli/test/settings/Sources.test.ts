@@ -198,7 +198,9 @@ describe("what people type", () => {
       utf16.slice().map(swapped(utf16))
     ]
     for (const bytes of saved) expect(file(bytes, "x.toml").values.host).toBe("0.0.0.0")
-    expect(() => file(new Uint8Array(Buffer.from(`x = 1\n${text}`, "latin1")), "x.toml")).toThrow("not UTF-8 (line 2)")
+    expect(() => file(new Uint8Array(Buffer.from(`x = 1\n${text}`, "latin1")), "x.toml")).toThrow(
+      "not valid UTF-8 (line 2)"
+    )
     expect(() => file(new Uint8Array(Buffer.from("node-id = 1", "utf16le")), "x.toml")).toThrow("byte-order mark")
     expect(file(text.replaceAll("\n", "\r\n"), "x.toml").values.host).toBe("0.0.0.0")
   })
@@ -223,13 +225,13 @@ describe("what is wrong is said in one sentence", () => {
     [
       "a port that is none",
       { flags: { "kafka-port": "70000" } },
-      '--kafka-port is "70000", but a port is a whole number from 0 to 65535'
+      '--kafka-port must be a port (an integer from 0 to 65535), but is "70000"'
     ],
     ["a variable", { env: { CHRONIK_KAFKA_PORT: "x" } }, "The variable CHRONIK_KAFKA_PORT"],
-    ["an address", { flags: { "advertised-addr": "http://x" } }, "an address is a name or an IP address"],
-    ["a choice", { flags: { "log-format": "jsn" } }, 'one of pretty, json, logfmt. Did you mean "json"?'],
-    ["two modes", { flags: { ephemeral: "true", "unsafe-no-fsync": "true" } }, "exclude each other"],
-    ["two modes in a file", { file: "ephemeral = true\nunsafe-no-fsync = true" }, "exclude each other"],
+    ["an address", { flags: { "advertised-addr": "http://x" } }, "must be a host name or an IP address"],
+    ["a choice", { flags: { "log-format": "jsn" } }, 'one of pretty, json, logfmt, but is "jsn". Did you mean "json"?'],
+    ["two modes", { flags: { ephemeral: "true", "unsafe-no-fsync": "true" } }, "mutually exclusive"],
+    ["two modes in a file", { file: "ephemeral = true\nunsafe-no-fsync = true" }, "mutually exclusive"],
     ["broken TOML", { file: 'kafka-port = 1\nhost = "x\n' }, "is not valid TOML: line 2"],
     [
       "an unknown key",
@@ -237,9 +239,13 @@ describe("what is wrong is said in one sentence", () => {
       'unknown key "kafka-prt" (line 2). Did you mean "kafka-port"?'
     ],
     ["an unknown key far from all", { file: "zebra = 1" }, "Known keys: data-dir"],
-    ["a wrong value in a file", { file: "kafka-port = 'x'" }, '"kafka-port" in chronik.toml (line 1) is "x"'],
-    ["a table for a value", { file: "[kafka-port]\nx = 1" }, "takes one value"],
-    ["no file", { flags: { config: "nowhere.toml" } }, "nowhere.toml cannot be read: there is no such file"],
+    [
+      "a wrong value in a file",
+      { file: "kafka-port = 'x'" },
+      '"kafka-port" in chronik.toml (line 1) must be a port (an integer from 0 to 65535), but is "x"'
+    ],
+    ["a table for a value", { file: "[kafka-port]\nx = 1" }, "must be a single value"],
+    ["no file", { flags: { config: "nowhere.toml" } }, "Cannot read the configuration file nowhere.toml: no such file"],
     ["an unknown broker config", { flags: { set: ["log.retenton.ms=1"] } }, 'Did you mean "log.retention.ms"?'],
     [
       "a topic's config",
@@ -251,23 +257,23 @@ describe("what is wrong is said in one sentence", () => {
     [
       "one address and several",
       { flags: { listener: ["a=:1"], "advertised-addr": "x" } },
-      "--advertised-addr is about the one listener"
+      "--advertised-addr applies only to the default listener"
     ],
     [
       "the same by Kafka's keys",
       { flags: { set: ["listeners=PLAINTEXT://:1"], "kafka-port": "2" } },
-      "--kafka-port is about the one listener"
+      "--kafka-port applies only to the default listener"
     ],
     ["a listener without a port", { flags: { listener: ["inside=kafka"] } }, "a name and an address"],
-    ["two listeners of one name", { flags: { listener: ["a=:1", "a=:2"] } }, "Two listeners are called A"],
+    ["two listeners of one name", { flags: { listener: ["a=:1", "a=:2"] } }, "Two listeners are named A"],
     ["a listener without a protocol", { flags: { set: ["listeners=A://:1"] } }, "has no protocol: add A:PLAINTEXT"],
     [
       "an address for nobody",
       { flags: { set: ["advertised.listeners=A://x:1"] } },
-      "advertised.listeners names A, and no listener is called so"
+      "advertised.listeners contains A, but there is no such listener"
     ],
-    ["a secret for all to see", { flags: { set: ["sasl.jaas.config=x"] } }, "put it into the file of --config"],
-    ["a pair that is none", { flags: { set: ["log.retention.ms"] } }, "a name and a value"]
+    ["a secret for all to see", { flags: { set: ["sasl.jaas.config=x"] } }, "Put it in the --config file"],
+    ["a pair that is none", { flags: { set: ["log.retention.ms"] } }, "the form name=value"]
   ])("%s", (_name, given, expected) => {
     expect(sentence(given)).toContain(expected)
   })
@@ -277,7 +283,7 @@ describe("what is wrong is said in one sentence", () => {
       input({ env: { CHRONIK_KAFKA_PROT: "1", CHRONIK_SERVICE_HOST: "10.0.0.1", PATH: "x" } })
     )
     expect(warnings).toEqual([
-      "The variable CHRONIK_KAFKA_PROT means nothing to chronik-effect and is ignored. Did you mean CHRONIK_KAFKA_PORT?"
+      "The variable CHRONIK_KAFKA_PROT is unknown and is ignored. Did you mean CHRONIK_KAFKA_PORT?"
     ])
   })
 })
@@ -297,7 +303,7 @@ describe("the admin port", () => {
     expect(admin({})).toBeUndefined()
     expect(admin({ "admin-port": "0" })).toEqual({ host: "127.0.0.1", port: 0, exactly: true })
     expect(admin({ "admin-port": "off" })).toBe("off")
-    expect(refusal({ "admin-port": "99999" })).toMatch(/admin-port.*off, or a port/)
+    expect(refusal({ "admin-port": "99999" })).toMatch(/admin-port.*off or a port/)
   })
 
   it("needs a key beyond this machine", () => {

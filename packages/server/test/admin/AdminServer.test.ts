@@ -49,12 +49,12 @@ describe("the admin port", () => {
   })
 
   it.each([
-    ["/nothing", {}, 404, "There is no /nothing here."],
-    ["/api/Nothing", {}, 404, 'There is no call "Nothing"'],
+    ["/nothing", {}, 404, "Unknown path /nothing."],
+    ["/api/Nothing", {}, 404, 'Unknown call "Nothing"'],
     ["/api/Status", { method: "DELETE" }, 405, "GET or POST"],
     ["/api/Status", { method: "POST", body: "{}" }, 415, "content-type"],
     ["/rpc", {}, 405, "POST"],
-    ["/rpc", { method: "POST", body: "nonsense" }, 400, "no JSON message"],
+    ["/rpc", { method: "POST", body: "nonsense" }, 400, "one JSON message per line"],
     ["/rpc", { method: "POST", body: "x".repeat(1024 * 1024 + 1) }, 413, "1048576 is the limit"]
   ])("refuses %s with a sentence (%#)", async (path, asked, status, sentence) => {
     const answer = await ask(node, path, asked)

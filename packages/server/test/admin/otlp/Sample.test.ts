@@ -53,5 +53,5 @@ it("--otlp-sample 1 sends every request, and 2 is no share", async () => {
   for (let i = 0; i < REQUESTS; i++) await produce(peer, topic, batchOf(["paid"]))
   peer.end()
   await expect.poll(() => spans, { timeout: 20_000 }).toBeGreaterThanOrEqual(REQUESTS)
-  await expect(started("2")).rejects.toThrow("a share from 0 to 1")
+  await expect(started("2")).rejects.toThrow("a fraction from 0 to 1")
 }, 120_000)

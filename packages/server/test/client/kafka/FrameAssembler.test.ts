@@ -39,6 +39,6 @@ describe("FrameAssembler", () => {
     const frames = new FrameAssembler(1_000, () => {})
     const bytes = new Uint8Array(4)
     new DataView(bytes.buffer).setInt32(0, length)
-    expect(() => frames.push(bytes)).toThrow(`a frame of ${length} bytes was announced`)
+    expect(() => frames.push(bytes)).toThrow(`the frame size of ${length} bytes is outside the limit`)
   })
 })

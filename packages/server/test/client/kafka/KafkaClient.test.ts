@@ -66,7 +66,7 @@ describe("KafkaClient", () => {
     const error = await run(broker.port, (client) => Effect.flip(listOffset(client, "t", 0, -1)))
     expect(broker.asked.map((asked) => [asked.apiKey, asked.apiVersion])).toEqual([[3, 4]])
     expect(error).toMatchObject({ kind: "unsupported" })
-    expect(error.message).toContain("offers ListOffsets in versions 90-99")
+    expect(error.message).toContain("supports ListOffsets versions 90-99")
   })
 
   it("numbers an idempotent batch once, also when it is sent again over a new connection", async () => {
@@ -119,7 +119,7 @@ describe("KafkaClient", () => {
         return yield* Effect.flip(readPartition(client, "t", 0, 0, 1))
       })
     )
-    expect(error.message).toBe("The batch at offset 0 has a wrong CRC.")
+    expect(error.message).toBe("The batch at offset 0 has an invalid CRC.")
   })
 
   it("closes a connection whose broker does not answer in time, and fails what waits on it", async () => {
