@@ -1,12 +1,12 @@
-/** A cluster that is there to be broken is broken, and mended, from its console. */
+/** Injects faults into the nodes of `cluster dev` from the console, and recovers them. */
 import { expect, it } from "vitest"
 import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
 import { hasBrowser, openBrowser, openPage } from "./Browser.ts"
 
-/** From a node's Kafka port to the one for operators. */
+/** The offset from a node's Kafka port to its admin port. */
 const ADMIN = 2_000
 
-it.skipIf(!hasBrowser)("cuts, pauses, kills and starts a node", { timeout: PATIENCE_MS }, async () => {
+it.skipIf(!hasBrowser)("isolates, pauses, kills and starts a node", { timeout: PATIENCE_MS }, async () => {
   const cluster = await DevCluster.start()
   const browser = await openBrowser()
   try {
@@ -15,24 +15,24 @@ it.skipIf(!hasBrowser)("cuts, pauses, kills and starts a node", { timeout: PATIE
     const state = (node: number, text: string) =>
       page.getByRole("row", { name: `${node} 127.0.0.1:${cluster.port + node - 1} ${text}` }).waitFor()
     const press = (name: string) => page.getByRole("button", { name }).click()
-    for (const node of [1, 2, 3]) await state(node, "alive")
-    await press("Cut off node 2")
-    await state(2, "silent")
+    for (const node of [1, 2, 3]) await state(node, "up")
+    await press("Isolate node 2")
+    await state(2, "down")
     await page.getByRole("heading", { name: "Node 2 has a problem: no-controller" }).waitFor()
-    await press("Mend node 2")
-    await state(2, "alive")
+    await press("Reconnect node 2")
+    await state(2, "up")
     await press("Pause node 3")
-    await state(3, "silent")
+    await state(3, "down")
     await press("Resume node 3")
-    await state(3, "alive")
+    await state(3, "up")
     await press("Kill node 3")
-    await state(3, "silent")
+    await state(3, "down")
     await press("Start node 3")
-    await state(3, "alive")
-    // The one that answers is not to be stopped from its own page.
+    await state(3, "up")
+    // The node that serves the page cannot be stopped from it.
     expect(await page.getByRole("button", { name: /node 1$/ }).count()).toBe(0)
     expect(complaints).toEqual([])
-    // The same from a terminal.
+    // The command line sees the same state.
     expect(await cluster.order("mend", 2)).toMatchObject({ code: 1, stderr: expect.stringContaining("is not cut off") })
   } finally {
     await browser.close()
