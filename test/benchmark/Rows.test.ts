@@ -27,7 +27,7 @@ it("compares each row by the figure its target names", () => {
     "produce 1 x 1, 100 B": "p50us",
     "produce 64 x 1, 100 B": "req_s",
     "produce 64 x 5, 100 x 100 B": "MBps",
-    "fetch 16, 1 MiB answers": "MBps",
+    "fetch 16, 1 MiB responses": "MBps",
     "end to end, 100 B": "p50us"
   })
 })

@@ -1,5 +1,5 @@
 /**
- * The rows of the comparison, as data, and how one is run: a generator's command line and the figures it prints.
+ * The workloads of the comparison. Each row is one run of a load generator, which prints its results as `name=value`.
  */
 import { execFile } from "node:child_process"
 import { promisify } from "node:util"
@@ -13,7 +13,7 @@ export interface ProduceRow {
   readonly inFlight: number
   readonly recordBytes: number
   readonly records: number
-  /** Of the topic that is produced to. */
+  /** The number of partitions of the topic. */
   readonly partitions: 1 | 64 | 1_000
 }
 
@@ -44,7 +44,7 @@ const produce = (
 
 export const SMALL_RECORDS = produce("produce 64 x 1, 100 B", 64, 1, 100, 1)
 
-/** The one-node rows of design §12, then the flatness over partitions. */
+/** A produce title gives connections x requests in flight, and then the contents of a batch. */
 export const ROWS: ReadonlyArray<Row> = [
   produce("produce 1 x 1, 100 B", 1, 1, 100, 1),
   produce("produce 16 x 1, 100 B", 16, 1, 100, 1),
@@ -55,21 +55,26 @@ export const ROWS: ReadonlyArray<Row> = [
   produce("produce 16 x 1, 1 MiB", 16, 1, 1_024, 1_000),
   produce("produce 64 x 1, 100 B, 1 partition", 64, 1, 100, 1, 1),
   produce("produce 64 x 1, 100 B, 1,000 partitions", 64, 1, 100, 1, 1_000),
-  { kind: "fetch", title: "fetch 16, 1 MiB answers", connections: 16, bytes: 1 << 20 },
-  { kind: "fetch", title: "fetch 16, 64 KiB answers", connections: 16, bytes: 1 << 16 },
-  { kind: "fetch", title: "fetch 1, 1 MiB answers", connections: 1, bytes: 1 << 20 },
+  { kind: "fetch", title: "fetch 16, 1 MiB responses", connections: 16, bytes: 1 << 20 },
+  { kind: "fetch", title: "fetch 16, 64 KiB responses", connections: 16, bytes: 1 << 16 },
+  { kind: "fetch", title: "fetch 1, 1 MiB responses", connections: 1, bytes: 1 << 20 },
   { kind: "e2e", title: "end to end, 100 B", recordBytes: 100, count: 3_000 }
 ]
 
-const CLUSTER_TITLES = new Set([
-  "produce 1 x 1, 100 B",
+const STANDARD_CLUSTER_ROWS = [
   "produce 64 x 1, 100 B",
   "produce 64 x 5, 100 x 100 B",
   "produce 16 x 1, 1 MiB",
   "end to end, 100 B"
-])
-/** Those that are measured on three nodes, too. */
-export const CLUSTER_ROWS = ROWS.filter((row) => CLUSTER_TITLES.has(row.title))
+]
+const CLUSTER_ROWS = [...STANDARD_CLUSTER_ROWS, "produce 1 x 1, 100 B"]
+const STANDARD_ROWS = [...CLUSTER_ROWS, "fetch 16, 1 MiB responses"]
+
+/** Returns the rows of docs/performance.md or, with `all`, every row that can run on this number of nodes. */
+export function rowsFor(nodes: number, all: boolean): ReadonlyArray<Row> {
+  if (nodes === 1) return ROWS.filter(({ title }) => all || STANDARD_ROWS.includes(title))
+  return ROWS.filter(({ title }) => (all ? CLUSTER_ROWS : STANDARD_CLUSTER_ROWS).includes(title))
+}
 
 /** The figures a generator prints as `name=value`. */
 export type Figures = Readonly<Record<string, number>>
@@ -87,7 +92,7 @@ async function figures(command: string, args: ReadonlyArray<string | number>, li
     const { stdout } = await run(command, args.map(String), { timeout: limitMs })
     return parseFigures(stdout)
   } catch (error) {
-    // The generator exits with 1 when answers were errors; what it printed says how many.
+    // A generator exits with 1 if responses had errors, and prints how many. A crash counts as one error.
     const { stdout } = error as { stdout?: string }
     const printed = parseFigures(stdout ?? "")
     return { ...printed, errors: Math.max(1, printed.errors ?? 0) }
@@ -102,17 +107,17 @@ export interface Run {
   readonly port: number
   readonly seconds: number
   readonly warmUpSeconds: number
-  /** Another topic than the row's: Kafka with fsync. */
+  /** Replaces the row's topic. */
   readonly topic?: string | undefined
 }
 
-export function measure(row: Row, with_: Run): Promise<Figures> {
-  const { generators, port, seconds, warmUpSeconds, topic } = with_
+export function measure(row: Row, options: Run): Promise<Figures> {
+  const { generators, port, seconds, warmUpSeconds, topic } = options
   const limitMs = 1_000 * (seconds + warmUpSeconds) + 60_000
   switch (row.kind) {
     case "produce": {
       const load = [row.connections, row.inFlight, row.recordBytes, row.records]
-      const args = [port, ...load, seconds, warmUpSeconds, row.partitions, -1, topic ?? topicOf(row.partitions)]
+      const args = [port, ...load, seconds, warmUpSeconds, row.partitions, topic ?? topicOf(row.partitions)]
       return figures(generators.produce, args, limitMs)
     }
     case "fetch": {
@@ -127,17 +132,20 @@ export function measure(row: Row, with_: Run): Promise<Figures> {
 const FILL_MB = 2_000
 const FILL_STEP_SECONDS = 0.2
 
-/** With 64 KiB batches, and as many for each broker: a reader waits 100 ms at the end of its partition before it begins anew. */
+/**
+ * Writes the same amount of 64 KiB batches to each broker. The amount matters, because a reader waits 100 ms at the end of
+ * its partition before it starts again.
+ */
 export async function fillFetchTopic(generators: Generators, port: number): Promise<void> {
-  const args = [port, 16, 1, 1_000, 64, FILL_STEP_SECONDS, 0, FETCH_PARTITIONS, -1, TOPICS.fetch]
+  const args = [port, 16, 1, 1_000, 64, FILL_STEP_SECONDS, 0, FETCH_PARTITIONS, TOPICS.fetch]
   for (let filled = 0; filled < FILL_MB; ) {
     const { MBps = 0, errors } = await figures(generators.produce, args, 60_000)
-    if (errors !== 0) throw new Error(`The broker on port ${port} refuses the records that are to be fetched.`)
+    if (errors !== 0) throw new Error(`The broker on port ${port} rejected the records for the fetch rows.`)
     filled += MBps * FILL_STEP_SECONDS
   }
 }
 
-/** What a row is compared by: the larger the better, except for latencies. */
+/** Returns the figure by which a row is compared. */
 export function headline(row: Row): { readonly name: string; readonly unit: string; readonly lowerIsBetter: boolean } {
   if (row.kind === "e2e" || (row.kind === "produce" && row.connections === 1)) {
     return { name: "p50us", unit: "µs p50", lowerIsBetter: true }

@@ -1,305 +1,202 @@
 /**
- * `npm run bench:peers`: ours beside the floor and beside Apache Kafka on this machine, in one run.
+ * `npm run bench:peers`: compares chronik-effect with Apache Kafka and a baseline server on this host, in one run.
  *
- * Each round of a row asks every candidate once, one after the other, so that the machine's mood hits all alike; the table
- * shows medians over the rounds and the ratios between them. Raw figures go to `docs/bench/`. What the machine lacks is
- * said and left out.
+ * Each round of a row measures every candidate once, in sequence, so that changes in the host's speed affect all of them
+ * alike. The output shows medians over the rounds. Without options, the run produces the table of docs/performance.md.
  *
- *   npm run bench:peers -- [--rounds 3] [--seconds 3] [--only produce,fetch,e2e,start] [--without kafka,floor]
- *                          [--match TEXT] [--dir FOLDER] [--out FILE] [--before CHECKOUT] [--nodes 3]
+ *   --nodes 1,3           cluster sizes                   --only start,produce,fetch,e2e   kinds of rows
+ *   --rounds 3            rounds per row                  --match TEXT       only rows whose title contains TEXT
+ *   --seconds 2           length of a measurement         --all              adds more connection and partition counts
+ *   --warm-up 60          seconds of warm-up for Kafka    --without kafka,baseline         candidates to leave out
+ *   --dir FOLDER          where the servers store data    --out FILE         raw results (default: in .cache/bench)
+ *   --before CHECKOUT     also measures the bundle that was built in another checkout, to show the effect of a change
  *
- * `--nodes 3` compares clusters of three processes; the floor is then a leader with two followers.
- * `--before` takes part with the bundle of another checkout of ours, built there: what a change did to each row.
+ * Exit codes: 0 on success, 1 if a request failed, 2 if an option is invalid or a program is missing.
  */
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
-import { tmpdir } from "node:os"
-import { join } from "node:path"
-import { parseArgs } from "node:util"
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { dirname, join } from "node:path"
+import { exitOnSignals } from "../kafka/Children.ts"
+import { missingForKafka } from "../kafka/Jars.ts"
 import * as Candidates from "./Candidates.ts"
-import * as Clusters from "./Clusters.ts"
-import { compileGenerators, examine, type Generators, type Machine, PATHS, quiet } from "./Machine.ts"
-import {
-  CLUSTER_ROWS,
-  type Figures,
-  fillFetchTopic,
-  headline,
-  measure,
-  median,
-  ROWS,
-  type Row,
-  SMALL_RECORDS
-} from "./Rows.ts"
+import { type Candidate, KAFKA, OURS } from "./Candidates.ts"
+import { buildBundle, compileGenerators, describeHost, type Generators, missingForGenerators, quiet } from "./Machine.ts"
+import { type Options, readOptions } from "./PeerOptions.ts"
+import { type Figures, fillFetchTopic, headline, measure, median, type Row, rowsFor, SMALL_RECORDS } from "./Rows.ts"
 
-interface Options {
-  readonly rounds: number
-  readonly seconds: number
-  readonly only: ReadonlySet<string>
-  readonly without: ReadonlySet<string>
-  readonly match: string
-  readonly dir: string
-  readonly out: string
-  /** The bundle of another checkout. */
-  readonly before: string | undefined
-  readonly clustered: boolean
-}
+/** The figures of each round, by candidate. */
+type Rounds = Record<string, Array<Figures>>
 
-interface RowResult {
-  readonly row: Row
-  /** By candidate, one entry a round. */
-  readonly rounds: Readonly<Record<string, ReadonlyArray<Figures>>>
-}
-
-const KINDS = ["produce", "fetch", "e2e", "start"]
-const WARM_UP_SECONDS = 1
-/** Of the smallest produce, before anything is measured: a JVM compiles for so long. */
-const COMPILING_SECONDS = 20
-/** Not measured: while the others were filled, the machine may have taken its pages back. */
-const FIRST_READ_SECONDS = 4
-const STARTS = 15
-
-function readOptions(): Options {
-  const { values } = parseArgs({
-    options: {
-      rounds: { type: "string", default: "3" },
-      seconds: { type: "string", default: "3" },
-      only: { type: "string", default: KINDS.join(",") },
-      without: { type: "string", default: "" },
-      match: { type: "string", default: "" },
-      dir: { type: "string", default: tmpdir() },
-      out: { type: "string" },
-      before: { type: "string" },
-      nodes: { type: "string", default: "1" }
-    }
-  })
-  const clustered = values.nodes === String(Clusters.NODES)
-  if (!clustered && values.nodes !== "1") throw new Error(`--nodes is 1 or ${Clusters.NODES}, not ${values.nodes}`)
-  const stamp = new Date().toISOString().slice(0, 16).replace(/[:T]/g, "-")
-  return {
-    rounds: Number(values.rounds),
-    seconds: Number(values.seconds),
-    only: new Set(values.only.split(",")),
-    without: new Set(values.without.split(",")),
-    match: values.match,
-    dir: values.dir,
-    before: values.before === undefined ? undefined : bundleOf(values.before),
-    clustered,
-    out: values.out ?? join(PATHS.results, `peers${clustered ? "-cluster" : ""}-${stamp}.json`)
-  }
-}
-
-/** Of another checkout, which may be of the time when the bundle was an ES module. */
-const bundleOf = (checkout: string): string => {
-  const bundle = join(checkout, "packages/cli/dist/main.cjs")
-  return existsSync(bundle) ? bundle : bundle.replace(/cjs$/, "js")
-}
-
-const say = (line: string): void => {
-  process.stdout.write(`${line}\n`)
-}
-
-/** A port below the range from which the kernel takes the client's side, so that nobody connects to himself. */
-let nextPort = 20_000 + Math.floor(Math.random() * 5_000)
-const freshPort = (): number => {
-  nextPort += 17
-  return nextPort
-}
-
-/** What runs beside each other in one row: a name and how it is asked. */
-interface Contestant {
-  readonly name: string
-  readonly port: number
-  readonly processorMs: () => number | undefined
-  readonly topic?: string
-}
-
-async function runRow(
-  row: Row,
-  contestants: ReadonlyArray<Contestant>,
-  generators: Generators,
-  options: Options
-): Promise<RowResult> {
-  const rounds: Record<string, Array<Figures>> = {}
-  for (const { port } of row.kind === "fetch" && row.connections > 1 ? contestants : []) {
-    await measure(row, { generators, port, seconds: FIRST_READ_SECONDS, warmUpSeconds: 0 })
-  }
-  for (let round = 0; round < options.rounds; round++) {
-    for (const { name, port, topic, processorMs } of contestants) {
-      const { seconds } = options
-      await quiet(contestants)
-      const before = processorMs() ?? Number.NaN
-      const figures = await measure(row, { generators, port, seconds, warmUpSeconds: WARM_UP_SECONDS, topic })
-      const usedMs = (processorMs() ?? Number.NaN) - before
-      const answers = (figures.req_s ?? figures.answers_s ?? Number.NaN) * (seconds + warmUpSecondsOf(row))
-      const list = rounds[name] ?? []
-      list.push({ ...figures, processorUs: (1_000 * usedMs) / answers })
-      rounds[name] = list
-    }
-  }
-  for (const line of renderRow({ row, rounds })) say(line)
-  return { row, rounds }
-}
-
-/** A fetch is measured from its first answer on. */
-const warmUpSecondsOf = (row: Row): number => (row.kind === "produce" ? WARM_UP_SECONDS : 0)
-
-function renderRow({ row, rounds }: RowResult): ReadonlyArray<string> {
-  const { name: key, unit, lowerIsBetter } = headline(row)
-  const middle = (name: string, figure: string): number =>
-    median((rounds[name] ?? []).map((one) => one[figure] ?? Number.NaN))
-  const ours = middle("ours", key)
-  const lines = [`\n${row.title}`]
-  for (const name of Object.keys(rounds)) {
-    const value = middle(name, key)
-    const ratio = lowerIsBetter ? value / ours : ours / value
-    const versus = name === "ours" || Number.isNaN(ratio) ? "" : `   ours is ${ratio.toFixed(2)} x`
-    const cost = middle(name, "processorUs")
-    const processor = Number.isNaN(cost) ? "" : `  processor ${cost.toFixed(1).padStart(6)} µs an answer`
-    const errors = (rounds[name] ?? []).reduce((sum, one) => sum + (one.errors ?? 0), 0)
-    lines.push(
-      `  ${name.padEnd(12)} ${value.toLocaleString("en-US", { maximumFractionDigits: 1 }).padStart(12)} ${unit.padEnd(7)}` +
-        `  p50 ${String(Math.round(middle(name, "p50us"))).padStart(6)} µs  p99 ${String(Math.round(middle(name, "p99us"))).padStart(6)} µs` +
-        `${processor}${errors > 0 ? `  ${errors} ERRORS` : ""}${versus}`
-    )
-  }
-  return lines
-}
-
-interface Field {
+/** One comparison, at one cluster size. */
+interface Comparison {
+  readonly nodes: number
   readonly folder: string
-  readonly machine: Machine
   readonly options: Options
   readonly generators: Generators
 }
 
-/** Produce, fetch and end to end, with every candidate up at the same time: an idle one costs the others next to nothing. */
-async function runLoadRows(
-  field: Field,
-  candidates: ReadonlyArray<Candidates.Candidate>
-): Promise<ReadonlyArray<RowResult>> {
-  const { options, generators } = field
-  const rows = options.clustered ? CLUSTER_ROWS : ROWS
-  const wanted = rows.filter((row) => options.only.has(row.kind) && row.title.includes(options.match))
-  const brokers = candidates.filter((candidate) => !candidate.name.startsWith("floor"))
-  for (const { port } of wanted.length > 0 ? brokers : []) {
-    await measure(SMALL_RECORDS, { generators, port, seconds: COMPILING_SECONDS, warmUpSeconds: 0 })
-  }
-  const results: Array<RowResult> = []
-  for (const row of wanted) {
-    if (row === wanted.find(({ kind }) => kind === "fetch")) {
-      for (const broker of brokers) await fillFetchTopic(generators, broker.port)
-    }
-    results.push(await runRow(row, contestantsOf(row, candidates, options), generators, options))
-  }
-  return results
+interface Contestant extends Candidate {
+  readonly topic?: string
 }
 
-function contestantsOf(
-  row: Row,
-  candidates: ReadonlyArray<Candidates.Candidate>,
-  { clustered }: Options
-): ReadonlyArray<Contestant> {
-  return candidates.flatMap(({ name, port, processorMs }): ReadonlyArray<Contestant> => {
-    // The floor knows one topic of 64 partitions, and breaks on any other.
-    if (name === "floor") return row.kind === "produce" && row.partitions === 64 ? [{ name, port, processorMs }] : []
-    if (name.startsWith("floor-")) return row.kind === "fetch" ? [{ name, port, processorMs }] : []
-    if (name !== "kafka" || clustered || row.kind !== "produce" || row.partitions !== 64)
-      return [{ name, port, processorMs }]
-    return [
-      { name, port, processorMs },
-      { name: "kafka-fsync", port, processorMs, topic: Candidates.TOPICS.sync }
+/** The unmeasured start of every produce measurement. */
+const RAMP_UP_SECONDS = 1
+/** V8 compiles the hot paths within seconds, so chronik-effect gets a shorter warm-up than the JVM. */
+const OWN_WARM_UP_SECONDS_MAX = 10
+/** An unmeasured first read brings the data back into the page cache, in case it was evicted. */
+const FIRST_READ_SECONDS = 4
+
+const middle = (rounds: ReadonlyArray<Figures> | undefined, figure: string): number =>
+  median((rounds ?? []).map((one) => one[figure] ?? Number.NaN))
+
+const column = (value: number, width: number, digits = 0): string =>
+  value.toLocaleString("en-US", { maximumFractionDigits: digits }).padStart(width)
+
+function printRow(row: Row, rounds: Rounds): void {
+  const { name: key, unit, lowerIsBetter } = headline(row)
+  const ours = middle(rounds[OURS], key)
+  console.log(`\n${row.title}`)
+  for (const [name, figures] of Object.entries(rounds)) {
+    const [value, cpuUs] = [middle(figures, key), middle(figures, "cpuUs")]
+    const errors = figures.reduce((sum, one) => sum + (one.errors ?? 0), 0)
+    if (errors > 0) process.exitCode = 1
+    const parts = [
+      `  ${name.padEnd(14)} ${column(value, 9, 1)} ${unit.padEnd(6)}`,
+      `p50 ${column(middle(figures, "p50us"), 7)} µs`,
+      `p99 ${column(middle(figures, "p99us"), 7)} µs`,
+      Number.isNaN(cpuUs) ? "" : `CPU ${column(cpuUs, 7, 1)} µs per request`,
+      errors > 0 ? `${errors} ERRORS` : "",
+      name === OURS ? "" : `${OURS} is ${(lowerIsBetter ? value / ours : ours / value).toFixed(2)} times as fast`
     ]
-  })
+    console.log(parts.filter((part) => part !== "").join("  "))
+  }
 }
 
-/** Start to first answer of ours, again and again on an empty directory, in turn with what was before. */
-async function runStarts(field: Field): Promise<Readonly<Record<string, ReadonlyArray<number>>>> {
-  const { before } = field.options
-  const bundles = { ours: PATHS.bundle, ...(before === undefined ? {} : { before }) }
-  const times: Record<string, Array<number>> = {}
-  for (let i = 0; i < STARTS; i++) {
-    for (const [name, bundle] of Object.entries(bundles)) {
-      const folder = join(field.folder, `start-${name}-${i}`)
-      const candidate = await Candidates.startOurs(folder, freshPort(), name, bundle)
-      const list = times[name] ?? []
-      list.push(candidate.startMs!)
-      times[name] = list
-      await candidate.stop()
-      rmSync(folder, { recursive: true, force: true })
+async function runRow(row: Row, contestants: ReadonlyArray<Contestant>, comparison: Comparison): Promise<Rounds> {
+  const { generators, options } = comparison
+  // The warm-up has only produced, so the fetch path gets one unmeasured run.
+  for (const { port } of row.kind === "produce" ? [] : contestants) {
+    await measure(row, { generators, port, seconds: FIRST_READ_SECONDS, warmUpSeconds: 0 })
+  }
+  await quiet(contestants)
+  const rounds: Rounds = Object.fromEntries(contestants.map(({ name }) => [name, []]))
+  for (let round = 0; round < options.rounds; round++) {
+    for (const { name, port, topic, processorMs } of contestants) {
+      const beforeMs = processorMs()
+      const run = { generators, port, topic, seconds: options.seconds, warmUpSeconds: RAMP_UP_SECONDS }
+      const figures = await measure(row, run)
+      // The CPU time includes work that a server defers until after its responses, such as flushing the WAL.
+      await quiet(contestants)
+      const cpuUs = (1_000 * (processorMs() - beforeMs)) / (figures.responses ?? Number.NaN)
+      rounds[name]!.push({ ...figures, cpuUs })
     }
   }
-  return times
+  printRow(row, rounds)
+  return rounds
 }
 
-async function startAll(field: Field): Promise<ReadonlyArray<Candidates.Candidate>> {
-  const { folder, machine, options } = field
-  const { only, without } = options
-  const started: Array<Candidates.Candidate> = []
-  const add = async (wanted: boolean, name: string, start: () => Promise<Candidates.Candidate>) => {
-    if (!wanted || without.has(name)) return
-    try {
-      started.push(await start())
-    } catch (error) {
-      say(`left out: ${error instanceof Error ? error.message : String(error)}`)
+/** Returns a function for each broker that starts it on an empty directory. */
+function brokerStarts({ nodes, folder, options }: Comparison): ReadonlyArray<() => Promise<Candidate>> {
+  const fresh = (): string => mkdtempSync(join(folder, "broker-"))
+  const { before, without } = options
+  return [
+    ...(without.has(KAFKA) ? [] : [() => Candidates.startKafka(fresh(), nodes)]),
+    () => Candidates.startOurs(fresh(), nodes),
+    ...(before === undefined ? [] : [() => Candidates.startOurs(fresh(), nodes, "before", before)])
+  ]
+}
+
+/** Measures the start time, and the memory of an idle broker without topics. */
+async function runStarts(comparison: Comparison): Promise<Rounds> {
+  const rounds: Rounds = {}
+  for (let round = 0; round < comparison.options.rounds; round++) {
+    for (const start of brokerStarts(comparison)) {
+      const broker = await start()
+      await quiet([broker])
+      rounds[broker.name] = [...(rounds[broker.name] ?? []), { startMs: broker.startMs, idleMb: broker.residentMb() }]
+      await broker.stop()
     }
   }
-  const { startFloor, startKafka, startOurs } = options.clustered ? Clusters : Candidates
-  await add(machine.floor && only.has("produce"), "floor", () => startFloor(join(folder, "floor"), freshPort()))
-  for (const how of ["tail", "read"] as const) {
-    await add(machine.floor && only.has("fetch") && !options.clustered, "floor", () =>
-      Candidates.startFetchFloor(join(folder, `floor-${how}`), freshPort(), how)
+  console.log("\nstart time and idle memory")
+  for (const [name, figures] of Object.entries(rounds)) {
+    const [startMs, idleMb] = [middle(figures, "startMs"), middle(figures, "idleMb")]
+    console.log(`  ${name.padEnd(14)} ${column(startMs, 9)} ms  ${column(idleMb, 6)} MiB`)
+  }
+  return rounds
+}
+
+/** Runs the rows with all brokers up at the same time. An idle broker costs the others very little. */
+async function runLoads(rows: ReadonlyArray<Row>, comparison: Comparison): Promise<object> {
+  const { nodes, folder, options, generators } = comparison
+  const brokers: Array<Candidate> = []
+  for (const start of brokerStarts(comparison)) {
+    const broker = await start()
+    brokers.push(broker)
+    await Candidates.prepareTopics(broker, nodes)
+    const seconds = broker.name === KAFKA ? options.warmUp : Math.min(options.warmUp, OWN_WARM_UP_SECONDS_MAX)
+    await measure(SMALL_RECORDS, { generators, port: broker.port, seconds, warmUpSeconds: 0 })
+  }
+  const baselines: { produce?: Candidate; fetch?: Candidate } = {}
+  const baselineFor = async (row: Row): Promise<ReadonlyArray<Candidate>> => {
+    if (options.without.has("baseline") || row.kind === "e2e") return []
+    if (row.kind === "fetch") baselines.fetch ??= await Candidates.startFetchBaseline(join(folder, "fetch-baseline"))
+    // The produce baseline has only the topic with 64 partitions.
+    else if (row.partitions !== 64) return []
+    else baselines.produce ??= await Candidates.startProduceBaseline(join(folder, "produce-baseline"), nodes)
+    return [baselines[row.kind]!]
+  }
+  const results: Record<string, Rounds> = {}
+  for (const row of rows) {
+    if (row === rows.find(({ kind }) => kind === "fetch")) {
+      for (const { port } of brokers) await fillFetchTopic(generators, port)
+    }
+    const withFsync = nodes === 1 && row.kind === "produce" && row.partitions === 64
+    const variants = (broker: Candidate): ReadonlyArray<Contestant> =>
+      withFsync && broker.name === KAFKA
+        ? [broker, { ...broker, name: "kafka-fsync", topic: Candidates.TOPICS.sync }]
+        : [broker]
+    results[row.title] = await runRow(row, [...(await baselineFor(row)), ...brokers.flatMap(variants)], comparison)
+  }
+  const loadedMb = Object.fromEntries(brokers.map(({ name, residentMb }) => [name, residentMb()]))
+  console.log("\nmemory after all rows")
+  for (const [name, mb] of Object.entries(loadedMb)) console.log(`  ${name.padEnd(14)} ${column(mb, 9)} MiB`)
+  for (const candidate of [...brokers, ...Object.values(baselines)]) await candidate.stop()
+  return { rows: results, loadedMb }
+}
+
+async function main(options: Options): Promise<void> {
+  buildBundle()
+  const root = mkdtempSync(join(options.dir, "chronik-peers-"))
+  process.on("exit", () => rmSync(root, { recursive: true, force: true, maxRetries: 3 }))
+  const generators = compileGenerators(root)
+  const record = { at: new Date().toISOString(), host: describeHost(), comparisons: [] as Array<object> }
+  console.log(JSON.stringify(record.host))
+  mkdirSync(dirname(options.out), { recursive: true })
+  for (const nodes of options.nodes) {
+    console.log(`\n== ${nodes === 1 ? "1 node" : `${nodes} nodes`} ==`)
+    const comparison: Comparison = { nodes, folder: mkdtempSync(join(root, "nodes-")), options, generators }
+    const starts = options.only.has("start") ? await runStarts(comparison) : {}
+    const rows = rowsFor(nodes, options.all).filter(
+      ({ kind, title }) => options.only.has(kind) && title.includes(options.match)
     )
-  }
-  await add(machine.kafka, "kafka", () => startKafka(join(folder, "kafka"), freshPort()))
-  await add(machine.bundle, "ours", () => startOurs(join(folder, "ours"), freshPort()))
-  const { before } = options
-  await add(before !== undefined, "before", () => startOurs(join(folder, "before"), freshPort(), "before", before))
-  for (const candidate of started) {
-    if (candidate.name.startsWith("floor")) continue
-    await Candidates.prepareTopics(candidate, options.clustered ? [1, 2, 3] : undefined)
-  }
-  return started
-}
-
-async function compare(field: Field): Promise<object> {
-  const starts =
-    field.machine.bundle && field.options.only.has("start") && !field.options.clustered ? await runStarts(field) : {}
-  for (const [name, times] of Object.entries(starts)) {
-    const best = Math.min(...times).toFixed(0)
-    say(`start to first answer, ${name}: median ${median(times).toFixed(0)} ms, best ${best} ms of ${times.length}`)
-  }
-  const candidates = await startAll(field)
-  try {
-    const idle = Object.fromEntries(candidates.map((one) => [one.name, one.residentMb()]))
-    const rows = await runLoadRows(field, candidates)
-    const loaded = Object.fromEntries(candidates.map((one) => [one.name, one.residentMb()]))
-    say("\nresident memory, MB (idle → after the load)")
-    for (const { name } of candidates) say(`  ${name.padEnd(12)} ${idle[name]} → ${loaded[name]}`)
-    const startMs = Object.fromEntries(candidates.map((one) => [one.name, one.startMs]))
-    return { starts, startMs, residentMb: { idle, loaded }, rows }
-  } finally {
-    for (const candidate of candidates) await candidate.stop()
-  }
-}
-
-async function main(): Promise<void> {
-  const options = readOptions()
-  const machine = examine()
-  for (const sentence of machine.missing) say(`missing: ${sentence}`)
-  if (!machine.compiler) {
-    say("Nothing can be measured without the load generators.")
-    return
-  }
-  const folder = mkdtempSync(join(options.dir, "chronik-peers-"))
-  try {
-    const field: Field = { folder, machine, options, generators: compileGenerators(folder) }
-    const figures = await compare(field)
-    mkdirSync(PATHS.results, { recursive: true })
-    const record = { at: new Date().toISOString(), machine: machine.facts, missing: machine.missing, ...figures }
+    record.comparisons.push({ nodes, starts, ...(rows.length === 0 ? {} : await runLoads(rows, comparison)) })
     writeFileSync(options.out, `${JSON.stringify(record, null, 1)}\n`)
-    say(`\nraw figures: ${options.out}`)
-  } finally {
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(comparison.folder, { recursive: true })
+  }
+  console.log(`\nRaw results: ${options.out}`)
+}
+
+function checkedOptions(): Options {
+  try {
+    const options = readOptions()
+    const kafka = options.without.has(KAFKA) ? undefined : missingForKafka()
+    const missing = [missingForGenerators(), kafka && `${kafka} To measure without Kafka, pass --without kafka.`]
+    if (missing.some(Boolean)) throw new Error(missing.filter(Boolean).join("\n"))
+    return options
+  } catch (error) {
+    console.error((error as Error).message)
+    return process.exit(2)
   }
 }
 
-await main()
+exitOnSignals()
+await main(checkedOptions())

@@ -9,9 +9,8 @@ import { mkdtempSync, rmSync, statfsSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
-import { freePort } from "../support/BrokerProcess.ts"
 import { prepareTopics, startKafka, startOurs, TOPICS } from "./Candidates.ts"
-import { compileGenerators, diskWork, type Generators } from "./Machine.ts"
+import { buildBundle, compileGenerators, diskWork, type Generators } from "./Machine.ts"
 import { type Figures, measure, median, ROWS, type Row } from "./Rows.ts"
 
 const SLICE_SECONDS = 5
@@ -33,7 +32,7 @@ const hasRoom = (folder: string): boolean => {
 }
 
 async function sustain(row: Row, folder: string, generators: Generators): Promise<ReadonlyArray<Figures>> {
-  const broker = await (values.kafka ? startKafka : startOurs)(folder, await freePort())
+  const broker = await (values.kafka ? startKafka : startOurs)(folder)
   try {
     await prepareTopics(broker)
     const topic = values.keep ? TOPICS.kept : TOPICS.bench
@@ -44,7 +43,7 @@ async function sustain(row: Row, folder: string, generators: Generators): Promis
       const figures = await measure(row, run)
       const { writtenMb, busyMs } = diskWork(folder)
       const disk = { writtenMb: writtenMb - before.writtenMb, busyMs: busyMs - before.busyMs }
-      slices.push({ ...figures, ...disk, residentMb: broker.residentMb() ?? Number.NaN })
+      slices.push({ ...figures, ...disk, residentMb: broker.residentMb() })
     }
     return slices
   } finally {
@@ -71,6 +70,7 @@ function render(row: Row, slices: ReadonlyArray<Figures>): string {
   ].join("")
 }
 
+buildBundle()
 const folder = mkdtempSync(join(values.dir, "chronik-sustained-"))
 try {
   const generators = compileGenerators(folder)

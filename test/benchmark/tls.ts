@@ -1,13 +1,12 @@
 /**
  * What TLS costs a produce, here and in Apache Kafka: each broker has a listener without and one with it, and the four are asked in turns.
  *
- *   npm run build && npm run bench:tls -- [--rounds 5] [--seconds 1] [--warm-up 3]
+ *   npm run bench:tls -- [--rounds 5] [--seconds 1] [--warm-up 3]
  *
  * Both show the same certificate and speak the same suite of TLS 1.3. Each connection has one request with acks=all under way; ours answers
  * it after an fsync, Kafka without one. A figure is the median of the rounds. The client shares the machine and encrypts as well, so the
  * broker's processor time says more about the broker than the throughput does.
  */
-import { execFileSync } from "node:child_process"
 import { randomBytes } from "node:crypto"
 import { readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -19,9 +18,11 @@ import { type ProduceLane, produceLane } from "@chronik-effect/server/client/kaf
 import { Effect } from "effect"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
 import { renderTable } from "../../packages/cli/src/render/table.ts"
+import { missingForKafka } from "../kafka/Jars.ts"
+import { launchKafka, type Settings } from "../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { KAFKA_RETENTION, RETENTION_CONFIGS } from "./Candidates.ts"
-import { examine, PATHS, processorMs } from "./Machine.ts"
+import { asProperties, KAFKA_RETENTION, OURS, RETENTION } from "./Candidates.ts"
+import { buildBundle, describeHost, PATHS, processorMs } from "./Machine.ts"
 
 const HOST = "127.0.0.1"
 const LOADS = [
@@ -30,7 +31,7 @@ const LOADS = [
 ] as const
 type Load = (typeof LOADS)[number]
 const PARTITIONS = 8
-const RETENTION = new Map([
+const TOPIC_CONFIGS = new Map([
   ["retention.bytes", "16000000"],
   ["segment.bytes", "67108864"]
 ])
@@ -45,43 +46,39 @@ const twoPorts = Effect.promise(async () => ({ plain: await freePort(), TLS: awa
 
 const listenersOf = ({ plain, TLS }: Broker["ports"]) => `PLAINTEXT://${HOST}:${plain},SSL://${HOST}:${TLS}`
 
-const tlsOf = (folder: string) => [
-  "ssl.keystore.type=PEM",
-  `ssl.keystore.location=${join(folder, "broker.pem")}`,
-  "ssl.enabled.protocols=TLSv1.3",
-  "ssl.cipher.suites=TLS_AES_256_GCM_SHA384"
-]
+const tlsOf = (folder: string): Settings => ({
+  "ssl.keystore.type": "PEM",
+  "ssl.keystore.location": join(folder, "broker.pem"),
+  "ssl.enabled.protocols": "TLSv1.3",
+  "ssl.cipher.suites": "TLS_AES_256_GCM_SHA384"
+})
 
 const startOurs = Effect.fnUntraced(function* (folder: string) {
   const ports = yield* twoPorts
   const file = join(folder, "ours.properties")
-  const settings = [`listeners=${listenersOf(ports)}`, ...RETENTION_CONFIGS, ...tlsOf(folder)]
+  const settings = asProperties({ listeners: listenersOf(ports), ...RETENTION, ...tlsOf(folder) })
   writeFileSync(file, settings.join("\n"))
   const broker = new BrokerProcess(ports.plain, join(folder, "ours"), ["--config", file], PATHS.bundle, false)
   yield* Effect.addFinalizer(() => Effect.promise(() => broker.end()))
   yield* Effect.promise(() => broker.start())
-  return { name: "ours", pid: broker.pid, ports }
+  return { name: OURS, pid: broker.pid, ports }
 })
 
 const startKafka = Effect.fnUntraced(function* (folder: string) {
   const ports = yield* twoPorts
-  const controller = `${HOST}:${yield* Effect.promise(() => freePort())}`
-  const listeners = `${listenersOf(ports)},CONTROLLER://${controller}`
-  const env = { ...process.env, PORT: String(ports.plain) }
-  const peer = (command: string, ...args: ReadonlyArray<string>) =>
-    execFileSync(PATHS.kafkaPeer, [command, join(folder, "kafka"), ...args], { encoding: "utf8", env })
-  yield* Effect.addFinalizer(() => Effect.sync(() => peer("down")))
-  peer(
-    "up",
-    "1",
-    `listeners=${listeners}`,
-    `advertised.listeners=${listeners}`,
-    `controller.quorum.bootstrap.servers=${controller}`,
-    "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL",
+  const controller = yield* Effect.promise(() => freePort())
+  const listeners = `${listenersOf(ports)},CONTROLLER://${HOST}:${controller}`
+  const settings = {
+    listeners,
+    "advertised.listeners": listeners,
+    "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL",
     ...KAFKA_RETENTION,
     ...tlsOf(folder)
-  )
-  return { name: "kafka", pid: Number(peer("pids").trim()), ports }
+  }
+  const options = { directory: join(folder, "kafka"), nodes: [{ client: ports.plain, controller }], settings }
+  const kafka = yield* Effect.promise(() => launchKafka(options))
+  yield* Effect.addFinalizer(() => Effect.promise(kafka.stop))
+  return { name: "kafka", pid: kafka.pids[0]!, ports }
 })
 
 /** One listener of a broker, with a topic of its own and connections that stand. */
@@ -89,7 +86,7 @@ const openSide = Effect.fnUntraced(function* ({ name, pid, ports }: Broker, way:
   const [topic, port] = [way, ports[way]]
   const tls = way === "TLS" ? { authorities: readFileSync(join(folder, "ca.pem"), "utf8") } : undefined
   const client = yield* makeKafkaClient({ bootstrap: `${HOST}:${port}`, tls, patient: true })
-  yield* createTopic(client, { name: topic, partitions: PARTITIONS, replicationFactor: 1, configs: RETENTION })
+  yield* createTopic(client, { name: topic, partitions: PARTITIONS, replicationFactor: 1, configs: TOPIC_CONFIGS })
   // Kafka says "created" before all partitions serve.
   for (let i = 0; i < PARTITIONS; i++) yield* retrying(client.timeoutMs, () => listOffset(client, topic, i, LATEST))
   const { topicId } = yield* client.topic(topic)
@@ -170,8 +167,10 @@ const compare = async (sides: ReadonlyArray<Side>, load: Load): Promise<void> =>
 }
 
 const main = Effect.gen(function* () {
-  const machine = examine()
-  console.log([JSON.stringify(machine.facts), ...machine.missing].join("\n"))
+  buildBundle()
+  console.log(JSON.stringify(describeHost()))
+  const missing = missingForKafka()
+  if (missing !== undefined) console.log(`Apache Kafka is left out. ${missing}`)
   const folder = temporaryDirectory()
   yield* Effect.addFinalizer(() => Effect.sync(() => rmSync(folder, { recursive: true, force: true })))
   const wanted = [{ file: "broker.pem", subject: "CN=localhost", names: [HOST] }]
@@ -179,14 +178,14 @@ const main = Effect.gen(function* () {
     writeFileSync(join(folder, file), text)
   }
   const sides: Array<Side> = []
-  for (const start of [...(machine.bundle ? [startOurs] : []), ...(machine.kafka ? [startKafka] : [])]) {
+  for (const start of missing === undefined ? [startOurs, startKafka] : [startOurs]) {
     const broker = yield* start(folder)
     sides.push(yield* openSide(broker, "plain", folder), yield* openSide(broker, "TLS", folder))
   }
   for (const load of LOADS) yield* Effect.promise(() => compare(sides, load))
 })
 
-// Kafka is no child of this process, and would outlive it.
+// A signal interrupts the program, so that its finalizers stop the brokers and delete their data.
 const stopped = new AbortController()
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => stopped.abort())
 await Effect.runPromise(Effect.scoped(main), { signal: stopped.signal })

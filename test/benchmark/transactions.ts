@@ -134,7 +134,7 @@ await own?.start()
 const kafkaFolder = temporaryDirectory()
 let kafka: Candidate | undefined
 try {
-  if (values.kafka) kafka = await startKafka(kafkaFolder, await freePort())
+  if (values.kafka) kafka = await startKafka(kafkaFolder)
   const [host = "", port = ""] = (values.bootstrap ?? own!.bootstrap).split(":")
   const brokers = [{ name: values.bootstrap ?? "ours", host, port: Number(port) }]
   if (kafka !== undefined) brokers.push({ name: kafka.name, host: "127.0.0.1", port: kafka.port })
