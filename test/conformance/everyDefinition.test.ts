@@ -1,8 +1,6 @@
 /**
- * The codec compilers under load: every message that Kafka defines, those that this broker does not speak and the
- * generator's own test messages too, is turned into a descriptor here and must survive the round trip in both codecs.
- *
- * Skipped where the definitions are not at hand.
+ * Turns every message that Kafka defines into a descriptor, and checks that it survives a round trip in the compiled and the
+ * interpreted codec. This includes messages that the broker does not implement, and the test messages of Kafka's generator.
  */
 import { compiledCodec } from "@chronik-effect/core/protocol/Compiler.ts"
 import {
@@ -22,14 +20,7 @@ import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { versionsOf } from "../../packages/core/test/protocol/allMessages.ts"
 import { completed, valueArbitrary } from "../../packages/core/test/protocol/MessageArbitrary.ts"
-import {
-  definitionsFolder,
-  everyKafkaMessage,
-  haveDefinitions,
-  type KafkaField,
-  type KafkaMessage,
-  structFields
-} from "./kafkaDefinitions.ts"
+import { everyKafkaMessage, type KafkaField, type KafkaMessage, structFields } from "./kafkaDefinitions.ts"
 
 const primitive = /^(bool|int8|int16|uint16|int32|uint32|int64|float64|string|uuid|bytes|records)$/
 
@@ -74,11 +65,10 @@ const messageOf = (definition: KafkaMessage): Message<unknown> =>
     fieldsOf(definition, definition.fields)
   )
 
-const live = haveDefinitions ? everyKafkaMessage().filter(({ validVersions }) => validVersions !== "none") : []
-const reason = haveDefinitions ? "" : ` (skipped: Kafka's definitions are not in ${definitionsFolder})`
+const live = everyKafkaMessage().filter(({ validVersions }) => validVersions !== "none")
 const writer = new Writer()
 
-describe.skipIf(!haveDefinitions)(`every definition of Kafka compiles and survives the round trip${reason}`, () => {
+describe("every definition of Kafka compiles and survives the round trip", () => {
   test.each(live.map((definition) => ({ name: definition.name, definition })))("$name", ({ definition }) => {
     const message = messageOf(definition)
     for (const version of versionsOf(message)) {

@@ -1,11 +1,12 @@
 /**
- * Reads Kafka's message definitions, which lie beside this repository when a developer has them and are never part of
- * it: `../shared/kafka-messages`, or the folder named by KAFKA_MESSAGES.
+ * Kafka's message definitions, read from its jars. The tests compare our descriptors with them. The product does not use
+ * them, and they are never committed.
  *
- * They are data to compare with. Nothing of the product reads them.
+ * The first import downloads the jars, which needs Java and Maven. It fails with the name of the program that is missing.
  */
-import { existsSync, readdirSync, readFileSync } from "node:fs"
-import { join, resolve } from "node:path"
+import { basename } from "node:path"
+import { kafkaJars } from "../kafka/Jars.ts"
+import { readZipTexts } from "../kafka/Zip.ts"
 
 export interface KafkaField {
   readonly name: string
@@ -27,62 +28,55 @@ export interface KafkaMessage {
   readonly name: string
   readonly validVersions: string
   readonly flexibleVersions?: string
+  readonly latestVersionUnstable?: boolean
   readonly fields: ReadonlyArray<KafkaField>
   readonly commonStructs?: ReadonlyArray<{ readonly name: string; readonly fields: ReadonlyArray<KafkaField> }>
 }
 
-export interface KafkaApi {
-  readonly key: number
-  readonly name: string
-  readonly flexibleVersions: string
-  readonly latestVersionUnstable: boolean
-  readonly versions: Readonly<Record<string, string>>
-}
+/** The release that the descriptors follow. It may be newer than the broker that the differential test runs. */
+const VERSION = "4.4.0"
 
-export const definitionsFolder =
-  process.env.KAFKA_MESSAGES ?? resolve(import.meta.dirname, "../../../shared/kafka-messages")
+/** The jars with the requests, the responses and the internal records that chronik-effect implements. */
+const IMPLEMENTED = ["kafka-clients", "kafka-group-coordinator", "kafka-transaction-coordinator"]
+const OTHERS = ["kafka-metadata", "kafka-raft", "kafka-share-coordinator", "kafka-storage", "kafka-streams"]
 
-export const haveDefinitions = existsSync(definitionsFolder)
+const jars = await kafkaJars({
+  version: VERSION,
+  artifacts: [
+    ...[...IMPLEMENTED, ...OTHERS].map((artifact) => `org.apache.kafka:${artifact}:${VERSION}`),
+    // The test messages of Kafka's code generator.
+    `org.apache.kafka:kafka-clients:${VERSION}:test`
+  ],
+  transitive: false
+})
 
-/** A comment, or a string that may look like one inside. */
+const DEFINITION = /^(common\/message|common\/metadata|message)\/\w+\.json$/
+
+/** Matches a comment, or a string, which may contain something that looks like a comment. */
 const commentOrString = /"(?:[^"\\]|\\.)*"|\/\*[\s\S]*?\*\/|\/\/.*/g
 
-const parse = (file: string): unknown =>
-  JSON.parse(
-    readFileSync(join(definitionsFolder, file), "utf8").replace(commentOrString, (match) =>
-      match.startsWith("/") ? "" : match
-    )
-  )
+const readMessages = (jarName: string): ReadonlyArray<KafkaMessage> => {
+  const jar = jars.find((path) => basename(path) === jarName)
+  const texts = jar === undefined ? [] : readZipTexts(jar, DEFINITION)
+  if (texts.length === 0) throw new Error(`${jarName} is missing, or has no message definitions.`)
+  return texts.map((text) => JSON.parse(text.replace(commentOrString, (match) => (match.startsWith("/") ? "" : match))))
+}
 
-const folders = ["", "internal/group-coordinator", "internal/transaction-coordinator"]
-const others = [
-  "internal/metadata",
-  "internal/raft",
-  "internal/share-coordinator",
-  "internal/storage",
-  "internal/streams"
-]
+const messagesOf = (artifact: string): ReadonlyArray<KafkaMessage> => readMessages(`${artifact}-${VERSION}.jar`)
 
-const readMessages = (names: ReadonlyArray<string>): Array<KafkaMessage> =>
-  names.flatMap((folder) =>
-    readdirSync(join(definitionsFolder, folder))
-      .filter((file) => file.endsWith(".json") && file !== "api-index.json")
-      .map((file) => parse(join(folder, file)) as KafkaMessage)
-  )
-
-/** By name, of requests, responses and the data that our records speak. */
+/** Returns the requests, the responses and the records of the group and transaction coordinators, by name. */
 export const kafkaMessages = (): ReadonlyMap<string, KafkaMessage> =>
-  new Map(readMessages(folders).map((message) => [message.name, message]))
+  new Map(IMPLEMENTED.flatMap(messagesOf).map((message) => [message.name, message]))
 
-/** Those that we do not speak too, and the generator's own test messages. */
-export const everyKafkaMessage = (): Array<KafkaMessage> => readMessages([...folders, ...others, "test-only"])
-
-export const kafkaApis = (): ReadonlyArray<KafkaApi> =>
-  (parse("api-index.json") as { apis: ReadonlyArray<KafkaApi> }).apis
+/** Returns all definitions, including the messages that chronik-effect does not implement and the test messages. */
+export const everyKafkaMessage = (): ReadonlyArray<KafkaMessage> => [
+  ...[...IMPLEMENTED, ...OTHERS].flatMap(messagesOf),
+  ...readMessages(`kafka-clients-${VERSION}-test.jar`)
+]
 
 export const structFields = (message: KafkaMessage, field: KafkaField): ReadonlyArray<KafkaField> => {
   const name = field.type.replace("[]", "")
   const fields = field.fields ?? message.commonStructs?.find((struct) => struct.name === name)?.fields
-  if (fields === undefined) throw new Error(`${message.name}.${field.name} is of the unknown type ${field.type}`)
+  if (fields === undefined) throw new Error(`${message.name}.${field.name} has the unknown type ${field.type}`)
   return fields
 }

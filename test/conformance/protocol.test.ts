@@ -1,7 +1,5 @@
 /**
- * Our descriptors against Kafka's own definitions, field by field and version by version.
- *
- * Skipped where the definitions are not at hand.
+ * Compares our descriptors with Kafka's message definitions, field by field and version by version.
  */
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import {
@@ -14,19 +12,11 @@ import {
 } from "@chronik-effect/core/protocol/Descriptor.ts"
 import { describe, expect, test } from "vitest"
 import { allMessages, versionsOf } from "../../packages/core/test/protocol/allMessages.ts"
-import {
-  definitionsFolder,
-  haveDefinitions,
-  type KafkaField,
-  type KafkaMessage,
-  kafkaApis,
-  kafkaMessages,
-  structFields
-} from "./kafkaDefinitions.ts"
+import { type KafkaField, type KafkaMessage, kafkaMessages, structFields } from "./kafkaDefinitions.ts"
 
 const primitives = new Set("bool int8 int16 uint16 int32 uint32 int64 float64 string uuid bytes records".split(" "))
 
-/** What a version makes of one field, as a line of text: both sides are brought to this form and compared. */
+/** One field in one version. Both sides are converted to this form and compared as text. */
 interface Row {
   readonly path: string
   readonly type: string
@@ -113,11 +103,9 @@ const ourRows = (message: Message<unknown>, fields: Fields, version: number, pat
     return [row, ...(nested === undefined ? [] : ourRows(message, nested, version, `${name}.`))]
   })
 
-const reason = haveDefinitions ? "" : ` (skipped: Kafka's definitions are not in ${definitionsFolder})`
+const definitions = kafkaMessages()
 
-describe.skipIf(!haveDefinitions)(`descriptors agree with Kafka's definitions${reason}`, () => {
-  const definitions = haveDefinitions ? kafkaMessages() : new Map<string, KafkaMessage>()
-
+describe("descriptors agree with Kafka's definitions", () => {
   test.each(allMessages.map((message) => ({ name: message.name, message })))("$name", ({ message }) => {
     const definition = definitions.get(message.name)
     expect(definition, `Kafka has no message ${message.name}`).toBeDefined()
@@ -131,13 +119,13 @@ describe.skipIf(!haveDefinitions)(`descriptors agree with Kafka's definitions${r
   })
 })
 
-describe.skipIf(!haveDefinitions)(`the table of APIs agrees with Kafka's${reason}`, () => {
-  const kafka = haveDefinitions ? kafkaApis() : []
+describe("the table of APIs agrees with Kafka's", () => {
+  const requests = [...definitions.values()].filter(({ type }) => type === "request")
 
   test.each([...apis.values()].map((api) => ({ name: api.name, api })))("$name", ({ api }) => {
-    const definition = kafka.find(({ key }) => key === api.key)!
-    const valid = versionRange(definition.versions["trunk-4.5-SNAPSHOT"]!)
-    expect(api.name).toBe(definition.name)
+    const definition = requests.find(({ apiKey }) => apiKey === api.key)!
+    const valid = versionRange(definition.validVersions)
+    expect(`${api.name}Request`).toBe(definition.name)
     // Produce is the one API that is advertised below what it decodes.
     expect(api.minVersion).toBe(api.name === "Produce" ? 0 : valid.first)
     expect(api.maxVersion).toBe(definition.latestVersionUnstable ? valid.last - 1 : valid.last)
@@ -145,7 +133,7 @@ describe.skipIf(!haveDefinitions)(`the table of APIs agrees with Kafka's${reason
     expect(api.serves(valid.first - 1)).toBe(false)
     expect(api.serves(api.maxVersion + 1)).toBe(false)
     const flexible =
-      definition.flexibleVersions === "none" ? undefined : versionRange(definition.flexibleVersions).first
+      definition.flexibleVersions === "none" ? undefined : versionRange(definition.flexibleVersions!).first
     expect(api.flexibleFrom).toBe(flexible)
   })
 })

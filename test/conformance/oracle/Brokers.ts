@@ -1,16 +1,11 @@
 /**
- * The two brokers of a run: Apache Kafka, started through a script that the caller names, and ours on a fresh directory. Or two
- * clusters, of as many nodes each.
- *
- * The script is called as `SCRIPT up DIR NODES name=value…` and `SCRIPT down DIR`; it prints the bootstrap addresses as the last
- * word of `up`, with commas between them, and makes what it needs. Both brokers get the same settings. Where clients log in it must listen at
- * the variable PORT, and its controller at the next one.
+ * Starts the two sides of a differential test, Apache Kafka and chronik-effect, on empty directories. Both get the same
+ * settings and the same number of nodes.
  */
-import { execFile } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { promisify } from "node:util"
+import { freeNodePorts, launchKafka, type NodePorts, type Settings } from "../../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
 import { DevCluster } from "../../support/DevCluster.ts"
 import { kafkaLoginSettings, loginSettings } from "./Logins.ts"
@@ -18,16 +13,16 @@ import { Side } from "./Wire.ts"
 
 export interface Running {
   readonly side: Side
-  /** Where clients log in. */
+  /** The port of the SASL listener. */
   readonly loginPort?: number
-  /** As a crash would. */
+  /** Kills a node with SIGKILL. */
   readonly kill: (node: number) => Promise<unknown>
   readonly end: () => Promise<void>
 }
 
 /**
- * Nothing of it happens by itself in the minutes of a run: what retention does depends on when it looks, what an assignor does
- * on how long ago it ran.
+ * These settings remove dependencies on timing: retention depends on when it is checked, and the assignor on when it last
+ * ran.
  */
 const SETTINGS: Readonly<Record<string, string>> = {
   "num.partitions": "4",
@@ -51,9 +46,7 @@ const replicated = (nodes: number): Readonly<Record<string, string>> => ({
       })
 })
 
-const START_MS_MAX = 300_000
-
-/** `addresses`: of all nodes, which share a host. */
+/** `addresses` lists all nodes, which must be on the same host. */
 const sideAt = (name: string, addresses: string): Side => {
   const found = addresses.split(",").map((address) => {
     const colon = address.lastIndexOf(":")
@@ -70,41 +63,25 @@ const sideAt = (name: string, addresses: string): Side => {
 
 export const runningAt = (name: string, address: string): Running => {
   const side = sideAt(name, address)
-  const kill = () => Promise.reject(new Error("a cluster that was not started here loses no node"))
+  const kill = () => Promise.reject(new Error("Cannot kill a node of a cluster that this command did not start."))
   return { side, kill, end: () => side.close() }
 }
 
-type Settings = Readonly<Record<string, string>>
-
-export const SCRIPTS_PORT = 19_092
-
+/** `givenPorts` is for a caller whose settings replace `listeners`. */
 export const startKafka = async (
-  script: string,
   nodes: number,
   more: Settings = {},
-  logins = false
+  logins = false,
+  givenPorts?: ReadonlyArray<NodePorts>
 ): Promise<Running> => {
+  const ports = givenPorts ?? (await freeNodePorts(nodes))
   const loginPort = await freePort()
-  const port = Number(process.env.PORT ?? SCRIPTS_PORT)
-  const listening = logins ? kafkaLoginSettings(port, loginPort) : {}
+  const listening = logins ? kafkaLoginSettings(ports[0]!, loginPort) : {}
   const directory = mkdtempSync(join(tmpdir(), "oracle-kafka-"))
-  const settings = Object.entries({ ...replicated(nodes), ...more, ...listening }).map(
-    ([name, value]) => `${name}=${value}`
-  )
-  const call = (...args: ReadonlyArray<string>) => promisify(execFile)(script, [...args], { timeout: START_MS_MAX })
-  const { stdout } = await call("up", directory, String(nodes), ...settings)
-  const address = stdout.trim().split(/\s+/).at(-1) ?? ""
-  const side = sideAt("kafka", address)
-  return {
-    side,
-    loginPort,
-    kill: (node) => call("kill", directory, String(node)),
-    end: async () => {
-      await side.close()
-      await call("down", directory)
-      rmSync(directory, { recursive: true, force: true })
-    }
-  }
+  process.on("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }))
+  const kafka = await launchKafka({ directory, nodes: ports, settings: { ...replicated(nodes), ...more, ...listening } })
+  const side = sideAt("kafka", ports.map(({ client }) => `127.0.0.1:${client}`).join())
+  return { side, loginPort, kill: kafka.kill, end: () => side.close().then(kafka.stop) }
 }
 
 export const startOurs = async (nodes: number, more: Settings = {}, logins = false): Promise<Running> => {

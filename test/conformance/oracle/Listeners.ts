@@ -16,7 +16,7 @@ import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_S
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { signedCertificates } from "../../../packages/cli/src/commands/Cert.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
-import { SCRIPTS_PORT, startKafka } from "./Brokers.ts"
+import { startKafka } from "./Brokers.ts"
 
 const PROTOCOLS = {
   PLAINTEXT: "PLAINTEXT",
@@ -26,7 +26,7 @@ const PROTOCOLS = {
   MUTUAL: "SSL"
 } as const
 type Name = keyof typeof PROTOCOLS
-type Ports = Readonly<Record<Name, number>>
+type Ports = Readonly<Record<Name | "CONTROLLER", number>>
 type Files = ReadonlyMap<string, string>
 
 const NAMES = Object.keys(PROTOCOLS) as ReadonlyArray<Name>
@@ -34,7 +34,7 @@ const MODULES = "org.apache.kafka.common.security"
 const plainUsers = (options: string) => `${MODULES}.plain.PlainLoginModule required ${options};`
 
 const settingsOf = (ports: Ports, directory: string): Readonly<Record<string, string>> => {
-  const listeners = [...Object.entries(ports), ["CONTROLLER", ports.PLAINTEXT + 1]].map(
+  const listeners = Object.entries(ports).map(
     ([name, port]) => `${name}://127.0.0.1:${port}`
   )
   return {
@@ -142,17 +142,14 @@ const outcomesOf = async (ports: Ports, files: Files, directory: string): Promis
   return outcomes.set("LOGIN after the renewal", after)
 }
 
-const portsFrom = async (first: number): Promise<Ports> => {
-  const ports = { PLAINTEXT: first } as Record<Name, number>
-  for (const name of NAMES.slice(1)) {
-    do ports[name] = await freePort()
-    while (ports[name] === first + 1)
-  }
-  return ports
+const freePorts = async (): Promise<Ports> => {
+  const ports: Record<string, number> = {}
+  for (const name of [...NAMES, "CONTROLLER"]) ports[name] = await freePort()
+  return ports as Ports
 }
 
 /** Whether both brokers behave the same. */
-export const playListeners = async (script: string, say: (text: string) => void): Promise<boolean> => {
+export const playListeners = async (say: (text: string) => void): Promise<boolean> => {
   const directory = mkdtempSync(join(tmpdir(), "oracle-listeners-"))
   const files = new Map<string, string>()
   for (const prefix of ["a", "b"]) {
@@ -163,10 +160,7 @@ export const playListeners = async (script: string, say: (text: string) => void)
     for (const [file, text] of await signedCertificates(wanted, 1)) files.set(`${prefix}-${file}`, text)
   }
   for (const [file, text] of files) writeFileSync(join(directory, file), text)
-  const [kafkaPorts, ourPorts] = [
-    await portsFrom(Number(process.env.PORT ?? SCRIPTS_PORT)),
-    await portsFrom(await freePort())
-  ]
+  const [kafkaPorts, ourPorts] = [await freePorts(), await freePorts()]
   const config = join(directory, "server.properties")
   writeFileSync(
     config,
@@ -181,7 +175,8 @@ export const playListeners = async (script: string, say: (text: string) => void)
     undefined,
     false
   )
-  const kafka = await startKafka(script, 1, settingsOf(kafkaPorts, directory))
+  const node = { client: kafkaPorts.PLAINTEXT, controller: kafkaPorts.CONTROLLER }
+  const kafka = await startKafka(1, settingsOf(kafkaPorts, directory), false, [node])
   try {
     await ours.start()
     const [expected, found] = await Promise.all([

@@ -2,6 +2,7 @@
  * Users who log in by SCRAM, the same on both brokers: a second listener beside the usual one, and who comes by it. The brokers themselves, and
  * whoever makes the users, come by the usual one.
  */
+import type { NodePorts } from "../../kafka/Launcher.ts"
 import { pbkdf2Sync } from "node:crypto"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
@@ -43,8 +44,8 @@ export const loginSettings = (open: number, login: number): Readonly<Record<stri
 })
 
 /** For Kafka, whose controllers listen at the next port. */
-export const kafkaLoginSettings = (open: number, login: number): Readonly<Record<string, string>> => {
-  const all = listeners(open, login, `,CONTROLLER://127.0.0.1:${open + 1}`)
+export const kafkaLoginSettings = (ports: NodePorts, login: number): Readonly<Record<string, string>> => {
+  const all = listeners(ports.client, login, `,CONTROLLER://127.0.0.1:${ports.controller}`)
   const scram = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
   return {
     ...SCRAM_USERS,

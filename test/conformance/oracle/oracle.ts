@@ -1,22 +1,23 @@
 /**
- * The oracle's command: the same seeded script to Apache Kafka and to ours, answer by answer.
+ * `npm run oracle`: the differential test. It sends the same seeded script of requests to Apache Kafka and to chronik-effect,
+ * and compares the responses. It downloads and starts Kafka, which needs Java and Maven.
  *
- *   KAFKA_PEER_SCRIPT=PATH npm run oracle                 starts a Kafka through the script (see Brokers.ts)
- *   npm run oracle -- --kafka HOST:PORT                   takes one that runs, with the settings of Brokers.ts
+ *   --seed N           the first seed (1)                     --seeds N      the number of consecutive seeds (1)
+ *   --requests N       minimum requests per seed (5000)       --only API     only the steps that use this API
+ *   --kafka HOST:PORT  uses a running Kafka, which must have the settings of Brokers.ts
+ *   --ours HOST:PORT   uses a running chronik-effect          --trace FILE   logs every request and difference
+ *   --nodes 3          compares two clusters (see Nodes.ts); with --only transactions, just their transactions
+ *   --access           enables authorization, and calls every API with no, some and all permissions (see Access.ts)
+ *   --access --scram   the same with SCRAM users (see Logins.ts); cannot be used with --kafka or --ours
+ *   --listeners        compares which clients are served on listeners with different security (see Listeners.ts)
+ *   --write-docs       only writes the page that lists the known differences
  *
- *   --seed N          the first seed (1)                  --seeds N      how many, one after the other (1)
- *   --requests M      of each seed, at least (5000)       --only API     moves with this API only
- *   --ours HOST:PORT  a broker of ours that runs          --trace FILE   every request and difference
- *   --nodes 3         two clusters instead, and what is asked of them (see Nodes.ts); --only transactions: no more than those
- *   --access          both with an authorizer: every API under no, some and all rights (see Access.ts)
- *   --access --scram  the same with users who log in by SCRAM (see Logins.ts), on brokers that are started here
- *   --listeners       listeners with different security: who is served on which (see Listeners.ts)
- *   --write-docs      writes docs/oracle.md, asks nobody
- *
- * Exit code 0: no difference without a reason, or no Kafka to ask; 1: a difference; 2: the command makes no sense.
+ * Exit codes: 0 if every difference is a known one, 1 if not, 2 if the test cannot run.
  */
 import { closeSync, openSync, writeFileSync, writeSync } from "node:fs"
 import { parseArgs } from "node:util"
+import { exitOnSignals } from "../../kafka/Children.ts"
+import { missingForKafka } from "../../kafka/Jars.ts"
 import { AUTHORIZED, playAccess } from "./Access.ts"
 import { type Running, runningAt, startKafka, startOurs } from "./Brokers.ts"
 import { DOCUMENT_PATH, renderDocument } from "./Document.ts"
@@ -36,7 +37,6 @@ const parse = () =>
       requests: { type: "string", default: "5000" },
       only: { type: "string" },
       kafka: { type: "string" },
-      peer: { type: "string" },
       ours: { type: "string" },
       nodes: { type: "string", default: "1" },
       access: { type: "boolean", default: false },
@@ -60,18 +60,10 @@ const sceneOf = ({ access, nodes }: ReturnType<typeof parse>) => {
 
 const settingsOf = ({ access }: ReturnType<typeof parse>) => (access ? AUTHORIZED : {})
 
-const kafkaOf = async (given: ReturnType<typeof parse>): Promise<Running | undefined> => {
-  if (given.kafka !== undefined) return runningAt("kafka", given.kafka)
-  const script = given.peer ?? process.env.KAFKA_PEER_SCRIPT
-  return script === undefined
-    ? undefined
-    : startKafka(script, number("nodes", given.nodes), settingsOf(given), given.scram)
-}
-
 const loginsOf = ({ scram }: ReturnType<typeof parse>, kafka: Running, ours: Running) => {
   if (!scram) return undefined
   if (kafka.loginPort === undefined || ours.loginPort === undefined) {
-    throw new Error("--scram needs brokers that are started here: leave out --kafka and --ours")
+    throw new Error("--scram needs brokers that this command starts. Omit --kafka and --ours.")
   }
   return { kafka: kafka.loginPort, ours: ours.loginPort }
 }
@@ -82,24 +74,24 @@ const main = async (): Promise<boolean> => {
     writeFileSync(DOCUMENT_PATH, renderDocument())
     return true
   }
-  if (given.listeners) {
-    const script = given.peer ?? process.env.KAFKA_PEER_SCRIPT
-    if (script === undefined) throw new Error("--listeners starts its own Kafka: set KAFKA_PEER_SCRIPT")
-    return playListeners(script, say)
+  const missing = given.kafka === undefined || given.listeners ? missingForKafka() : undefined
+  if (missing !== undefined) {
+    console.error(missing)
+    process.exit(2)
   }
+  if (given.listeners) return playListeners(say)
   const [first, count, requests] = [
     number("seed", given.seed),
     number("seeds", given.seeds),
     number("requests", given.requests)
   ]
-  const kafka = await kafkaOf(given)
-  if (kafka === undefined) {
-    say("Skipped: there is no Apache Kafka to ask. Set KAFKA_PEER_SCRIPT to a script that starts one, or give --kafka.")
-    return true
-  }
+  const kafka =
+    given.kafka === undefined
+      ? await startKafka(number("nodes", given.nodes), settingsOf(given), given.scram)
+      : runningAt("kafka", given.kafka)
   const trace = given.trace === undefined ? undefined : openSync(given.trace, "w")
   const findings = new Findings(trace === undefined ? undefined : (line) => void writeSync(trace, `${line}\n`))
-  // A Kafka that runs on may have been asked before, and keeps what a run that was broken off has left.
+  // A running Kafka may still have topics and groups from an interrupted run, so names get a unique tag.
   const tag = given.kafka === undefined ? "" : Date.now().toString(36).slice(-5)
   const ours =
     given.ours === undefined
@@ -121,6 +113,7 @@ const main = async (): Promise<boolean> => {
   return findings.unexplained.size === 0 && findings.roundTrips.broken.length === 0
 }
 
+exitOnSignals()
 process.exitCode = await main().then(
   (ok) => (ok ? 0 : 1),
   (error: unknown) => {

@@ -43,7 +43,7 @@ const PARTS: Readonly<Record<string, Part>> = {
 const CONFIGS: Readonly<Record<string, Readonly<Record<string, string>>>> = { security: SECURED }
 
 const runAll = async (context: Context, version: KafkaVersion): Promise<ReadonlyArray<Case>> => {
-  const classpath = await jars(context, version)
+  const classpath = await jars(version)
   if (classpath.missing !== undefined) throw new Error(classpath.missing)
   // --case takes the name of a part, too: then that part runs in whole.
   const parts = Object.entries(PARTS).filter(([name]) => context.only.length === 0 || context.only.includes(name))
@@ -75,7 +75,7 @@ const runAll = async (context: Context, version: KafkaVersion): Promise<Readonly
 const suite = (version: KafkaVersion): Suite => ({
   name: `java-${version.slice(0, 3)}`,
   about: `Apache Kafka's Java clients and command line tools, ${version}`,
-  prepare: async (context) => (await jars(context, version)).missing,
+  prepare: async () => (await jars(version)).missing,
   run: (context) => runAll(context, version)
 })
 

@@ -53,7 +53,7 @@ const SCRIPTS: Readonly<Record<string, string>> = {
  * are, on top of the Java tools' jars. Resolves with undefined where there is no Java; then those tests cannot run.
  */
 export const kafkaScripts = async (context: Context): Promise<string | undefined> => {
-  const classpath = await jars(context, "4.3.1")
+  const classpath = await jars("4.3.1")
   if (classpath.missing !== undefined) return undefined
   const home = join(context.cache, "librdkafka", "kafka")
   const bin = folder(home, "bin")

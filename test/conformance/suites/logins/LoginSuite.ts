@@ -50,7 +50,7 @@ const javaLogin = ({ mechanism, secret }: Attempt, tokenUrl: string): ReadonlyAr
 
 const java: Client = async (attempt) => {
   const { context, door, mechanism, secret, topic } = attempt
-  const classpath = await jars(context, JAVA)
+  const classpath = await jars(JAVA)
   if (classpath.missing !== undefined) throw new Skip(classpath.missing)
   const [config, token] = [join(door.directory, "client.properties"), join(door.directory, "token")]
   const lines = [
