@@ -1,9 +1,9 @@
 /**
- * The loads of `groups.ts`: what groups of consumers do to a broker, and how long each takes.
+ * The consumer group workloads of `groups.ts`.
  *
- * The first record is measured with unmodified clients in their default settings, because that is what a user waits for. The
- * others speak the protocol themselves, so that the broker is measured and not a client. Each load makes its own topic and
- * groups, with names that a second run does not meet again.
+ * The time to the first record is measured with unmodified clients and their default settings, because a user waits for
+ * exactly that. The other workloads use the protocol directly, so that they measure the broker and not a client. Each
+ * workload creates its own topic and groups, with names that are unique to the run.
  */
 import { readFileSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
@@ -24,7 +24,7 @@ import { median } from "./Rows.ts"
 export interface Target {
   readonly host: string
   readonly port: number
-  /** Of the broker, for its processor time; undefined where it is not on this machine. */
+  /** The broker's process id, for its CPU time. Undefined if the broker runs on another host. */
   readonly pid: number | undefined
 }
 
@@ -34,7 +34,7 @@ const fresh = (what: string): string => `${what}-${run}-${++names}`
 const range = (count: number): ReadonlyArray<number> => Array.from({ length: count }, (_, i) => i)
 
 const check = (what: string, errorCode: number): void => {
-  if (errorCode !== ErrorCode.NONE) throw new Error(`${what}: the broker answers ${errorName(errorCode)}`)
+  if (errorCode !== ErrorCode.NONE) throw new Error(`${what}: the broker responded with ${errorName(errorCode)}`)
 }
 
 const makeTopic = async (peer: Peer, partitions: number): Promise<string> => {
@@ -49,22 +49,22 @@ const makeTopic = async (peer: Peer, partitions: number): Promise<string> => {
     const { topics } = await peer.call(MetadataApi, 12, { topics: [{ name }] })
     const led = topics[0]?.partitions.filter(({ leaderId }) => leaderId >= 0).length
     if (led === partitions) return name
-    if (performance.now() > deadline) throw new Error(`the topic ${name} has ${led} led partitions after a minute`)
+    if (performance.now() > deadline) throw new Error(`Only ${led} partitions of the topic ${name} have a leader after one minute.`)
   }
 }
 
-/** Until the coordinator's topic serves: what is measured afterwards is not its creation. */
+/** Waits until the offsets topic is ready, so that later measurements do not include its creation. */
 export const prepare = async ({ host, port }: Target): Promise<void> => {
   using peer = await Peer.connect(port, host)
   const deadline = performance.now() + 60_000
   for (;;) {
     const found = await peer.call(FindCoordinatorApi, 3, { key: "bench", keyType: 0 })
     if (found.errorCode === ErrorCode.NONE) break
-    if (performance.now() > deadline) throw new Error("there is no group coordinator after a minute")
+    if (performance.now() > deadline) throw new Error("There is no group coordinator after one minute.")
     await pause(100)
   }
   const name = await makeTopic(peer, 1)
-  // A coordinator partition that still loads refuses the first commits of its groups.
+  // A coordinator partition rejects commits while it is still loading.
   for (const i of range(200)) {
     for (;;) {
       const errorCode = await commitOnce(peer, `bench-warm-${i}`, name)
@@ -85,7 +85,7 @@ const commitOnce = async (peer: Peer, groupId: string, name: string): Promise<nu
 
 export type FirstRecordClient = "kafkajs" | "platformatic" | "platformatic, consumer protocol"
 
-/** Milliseconds from subscribe to the first record, for a group that is new each time. */
+/** Measures the milliseconds from subscribing to the first record, with a new group each time. */
 export const firstRecord = async (
   { host, port }: Target,
   client: FirstRecordClient,
@@ -136,7 +136,7 @@ const firstByPlatformatic = async (bootstrap: string, topic: string, client: Fir
 
 const PATIENT = { sessionTimeoutMs: 120_000, rebalanceTimeoutMs: 120_000 }
 
-/** A consumer's subscription; `generation` makes it another one each time, so that everybody has to join again. */
+/** Encodes a consumer's subscription. `generation` makes it differ each time, so that all members must rejoin. */
 const subscription = (topic: string, generation: number): Uint8Array => {
   const name = Buffer.from(topic)
   const bytes = Buffer.alloc(2 + 4 + 2 + name.length + 4 + 4)
@@ -148,11 +148,14 @@ const subscription = (topic: string, generation: number): Uint8Array => {
   return bytes
 }
 
-/** As large as a real one: four bytes a partition behind the topic's name. */
+/** Returns an assignment of realistic size: the topic name and four bytes per partition. */
 const assignmentOf = (topic: string, partitions: number): Uint8Array =>
   new Uint8Array(2 + 4 + 2 + topic.length + 4 + 4 * partitions + 4)
 
-/** Milliseconds in which a group of classic members goes from one stable generation to the next: all join, all sync. */
+/**
+ * Measures the milliseconds that a classic group takes from one stable generation to the next: all members join and
+ * sync.
+ */
 export const classicRebalance = async (
   { host, port }: Target,
   members: number,
@@ -168,7 +171,7 @@ export const classicRebalance = async (
   const [leader, ...followers] = clients as [GroupClient, ...Array<GroupClient>]
   const ask = (client: GroupClient, generation: number) =>
     client.join({ ...PATIENT, protocols: [{ name: "range", metadata: subscription(topic, generation) }] })
-  // The first to come leads, alone at first; it comes again when all the others wait for it.
+  // The first member becomes the leader of a group of one. It rejoins when all other members are waiting.
   await ask(leader, 0)
   const waiting = followers.map((client) => ask(client, 0))
   using admin = new GroupClient(await Peer.connect(port, host), groupId)
@@ -194,7 +197,7 @@ const syncAll = async (
 ): Promise<void> => {
   for (const { errorCode } of joined) check("a join", errorCode)
   const leader = joined.find(({ leader: id, memberId }) => id === memberId)
-  if (leader?.members.length !== clients.length) throw new Error("a generation without some of its members")
+  if (leader?.members.length !== clients.length) throw new Error("A generation does not have all members.")
   const shares = Object.fromEntries(leader.members.map(({ memberId }) => [memberId, share]))
   const synced = await Promise.all(
     clients.map((client) => client.sync(client.memberId === leader.memberId ? shares : {}))
@@ -208,8 +211,9 @@ export interface ConsumerRebalance {
 }
 
 /**
- * Under the consumer protocol: a member joins a settled group, and all heartbeat one after the other without a pause until
- * every partition is owned, as evenly as can be. Clients heartbeat each 5 s, so that theirs takes longer; this is the broker.
+ * Measures a rebalance with the consumer protocol. A member joins a stable group, and all members send heartbeats
+ * without a pause until the partitions are evenly assigned. This measures the broker: real clients send a heartbeat
+ * every 5 s, so their rebalance takes longer.
  */
 export const consumerRebalance = async (
   { host, port }: Target,
@@ -244,7 +248,7 @@ const settle = async (clients: ReadonlyArray<ConsumerClient>, partitions: number
   let heartbeats = 0
   const deadline = performance.now() + 120_000
   while (!settled(clients.map((client) => client.partitions.length))) {
-    if (performance.now() > deadline) throw new Error("the group has not settled after two minutes")
+    if (performance.now() > deadline) throw new Error("The group is not stable after two minutes.")
     const answers = await Promise.all(clients.map((client) => client.beat()))
     heartbeats += answers.length
     for (const { errorCode } of answers) check("a heartbeat", errorCode)
@@ -256,13 +260,13 @@ export interface CommitLoad {
   readonly commits: number
   readonly p50Ms: number
   readonly p99Ms: number
-  /** Of one processor; NaN where the process is not known. */
+  /** The percentage of one core. NaN if the process id is unknown. */
   readonly cpuPercent: number
 }
 
 const CONNECTIONS = 20
 
-/** Every group commits once a second, spread evenly over it; answers are waited for by their own connection only. */
+/** Makes every group commit once per second, evenly spread. Each connection waits only for its own responses. */
 export const committingGroups = async (target: Target, groups: number, seconds: number): Promise<CommitLoad> => {
   using peer = await Peer.connect(target.port, target.host)
   const topic = await makeTopic(peer, 1)
@@ -292,7 +296,7 @@ export const committingGroups = async (target: Target, groups: number, seconds: 
   return { commits: took.length, p50Ms: median(sorted), p99Ms: sorted[Math.floor(sorted.length * 0.99)]!, cpuPercent }
 }
 
-/** Processor time that the process has used, in clock ticks of 10 ms. */
+/** Returns the CPU time that the process has used in milliseconds. The kernel counts it in ticks of 10 ms. */
 const cpuMs = (pid: number | undefined): number => {
   if (pid === undefined) return Number.NaN
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ")

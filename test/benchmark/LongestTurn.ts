@@ -1,9 +1,10 @@
 /**
- * Loaded into a broker before its program (`node --import`): writes down how much processor time its event loop used between two
- * ticks of a millisecond. The largest is the longest turn, and up to a millisecond more. Waiting for a busy machine does not count;
- * some kernels count processor time in steps of 4 ms.
+ * Measures the longest event-loop tick of a broker, which loads this module with `node --import`. It records the CPU
+ * time that the event loop uses between two calls of a 1 ms timer, so the result is up to 1 ms too high. Time spent
+ * waiting for a core does not count. Some kernels count CPU time in steps of 4 ms.
  *
- * **Shape** a line a second in the file that `LONGEST_TURN_FILE` names: time in ms, longest turn in ms.
+ * The output goes to the file named by `LONGEST_TURN_FILE`, one line per second: the time in ms, and the longest tick
+ * in ms.
  */
 import { appendFileSync } from "node:fs"
 
@@ -28,7 +29,7 @@ const usedMs = (): number => {
 
 const file = process.env.LONGEST_TURN_FILE
 if (file !== undefined) {
-  // Neither the broker's threads nor its children measure themselves.
+  // The broker's worker threads and child processes must not measure themselves.
   delete process.env.LONGEST_TURN_FILE
   let last = usedMs()
   let longest = 0

@@ -1,4 +1,4 @@
-/** How fast this machine copies a file over TCP when nobody thinks about it: read, sent, written and synced by two processes. */
+/** A baseline for catch-up speed: two processes read a file, send it over TCP, write it and sync it. */
 import { fork } from "node:child_process"
 import { once } from "node:events"
 import { createReadStream, createWriteStream, rmSync, writeFileSync } from "node:fs"
@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url"
 const MIB = 1024 * 1024
 const PIECE = { highWaterMark: MIB }
 
-/** MiB/s for a file of so many. */
+/** Copies a file of `mib` MiB, and returns the speed in MiB/s. */
 export const plainCopySpeed = async (directory: string, mib: number): Promise<number> => {
   const [from, to] = [join(directory, "copied"), join(directory, "copy")]
   for (let i = 0; i < mib; i++) writeFileSync(from, new Uint8Array(MIB).fill(i), { flag: "a" })

@@ -1,10 +1,10 @@
-/** The command line, whose flight recorder and measures SIGUSR2 turns off and on again. */
+/** Runs the command line. SIGUSR2 turns its flight recorder and its metrics off and on. */
 import { MeasureSet } from "../../packages/server/src/observe/Measures.ts"
 import { Recorder } from "../../packages/server/src/observe/Recorder.ts"
 
 const found = new Set()
 
-/** Finds the node's own at the first call of `name`, and gets out of the way. */
+/** Captures the node's instance at the first call of the method `name`, and then restores the method. */
 const find = (prototype, name) => {
   const original = prototype[name]
   prototype[name] = function (...values) {

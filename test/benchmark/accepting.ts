@@ -1,8 +1,8 @@
 /**
- * What it costs to read a produced batch before it is acknowledged, in each codec: `npm run bench:accepting`.
+ * `npm run bench:accepting`: the cost of validating a produced batch before it is acknowledged, for each codec.
  *
- * One thread, no broker: header, CRC, unfolding and every record, as `handlers/IncomingBatch` does it in the caller's turn.
- * Processor time, the median of some rounds.
+ * It runs on one thread without a broker. It checks the header and the CRC, decompresses the batch and parses every
+ * record, as `handlers/IncomingBatch` does on the event loop. The result is CPU time, as the median of several rounds.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
@@ -24,7 +24,7 @@ const SHAPES = [
 const prng = new Prng(1)
 const settings = topicSettings({ configs: new Map() }, defaultBrokerConfig())
 
-/** A line of a log: a third to a quarter of it is left when it is compressed. */
+/** Returns a typical log line, which compresses to a third or a quarter of its size. */
 const line = (bytes: number): Uint8Array => {
   let text = ""
   while (text.length < bytes)
@@ -41,7 +41,7 @@ const accept = (batch: Uint8Array, times: number): number => {
   const started = processorMicros()
   for (let i = 0; i < times; i++) {
     const budget = { hereBytes: TURN_UNFOLDED_BYTES_MAX, bytes: TURN_UNFOLDED_BYTES_MAX }
-    if (!(acceptBatch(batch, settings, 9, NOW, null, budget) instanceof Uint8Array)) throw new Error("It was refused.")
+    if (!(acceptBatch(batch, settings, 9, NOW, null, budget) instanceof Uint8Array)) throw new Error("The batch was rejected.")
   }
   return (processorMicros() - started) / times
 }
@@ -52,7 +52,7 @@ const microsOf = (batch: Uint8Array): number => {
   return rounds[ROUNDS >> 1]!
 }
 
-console.log(`us a batch        ${SHAPES.map(({ records, bytes }) => `${records} x ${bytes} B`.padStart(14)).join("")}`)
+console.log(`µs per batch      ${SHAPES.map(({ records, bytes }) => `${records} x ${bytes} B`.padStart(14)).join("")}`)
 for (const codec of Object.values(Codec)) {
   const cells = SHAPES.map(({ records, bytes }) => {
     const content = Array.from({ length: records }, () => ({ timestamp: NOW, key: line(8), value: line(bytes) }))

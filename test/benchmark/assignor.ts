@@ -1,6 +1,6 @@
 /**
- * How long the `uniform` assignor takes, in the turn of the heartbeat that asks for it: a fresh group, one more member, half of
- * them gone, twice as many. Equal subscriptions.
+ * Measures the `uniform` assignor, which runs synchronously in the heartbeat that triggers it. The cases are a new
+ * group, one more member, half as many members and twice as many. All members have the same subscription.
  *
  *   node test/benchmark/assignor.ts
  */
@@ -32,6 +32,6 @@ for (const { members, topics: count, partitions } of SHAPES) {
   const first = timed(members, new Map())
   const changes = [members + 1, members / 2, members * 2].map((size) => timed(size, first.assignment).ms)
   process.stdout.write(
-    `${members} members, ${count} topics of ${partitions}: fresh ${first.ms} ms; one more, half, twice as many: ${changes.join(", ")} ms\n`
+    `${members} members, ${count} topics of ${partitions} partitions: new group ${first.ms} ms; one more, ` + `half, twice as many members: ${changes.join(", ")} ms\n`
   )
 }

@@ -3,8 +3,9 @@
  *
  *   npm run bench:backup -- [--megabytes 2000] [--interrupt]
  *
- * The records have binary keys, values and headers and are written in transactions, of which every tenth is aborted. With `--interrupt`
- * each command gets a SIGKILL and a SIGINT on the way, and is resumed. The run needs free space for four times the size.
+ * The records have binary keys, values and headers. They are written in transactions, and every tenth transaction is
+ * aborted. With `--interrupt`, each command is stopped by SIGKILL and by SIGINT, and then resumed. The run needs free
+ * disk space of four times the topic's size.
  */
 import assert from "node:assert/strict"
 import { spawn } from "node:child_process"
@@ -86,7 +87,7 @@ async function fill(broker: BrokerProcess): Promise<ReadonlyArray<string>> {
     if (commits) committed++
   }
   peer.end()
-  // Behind the first transaction, which is aborted, and the second one.
+  // The group's offset is just after the first transaction, which is aborted, and the second.
   await on(broker, (client) =>
     setGroupOffsets(client, "billing", [{ topic: TOPIC, partition: 0, offset: 2 * (RECORDS_PER_BATCH + 1) }])
   )
@@ -106,7 +107,7 @@ const hashesOf = (client: KafkaClient, topic: string) =>
     })
   )
 
-/** Runs a command to its end, or sends it a signal once `isTime`. */
+/** Runs a command to completion, or sends it a signal once `isTime` returns true. */
 async function run(args: ReadonlyArray<string>, stop?: { signal: NodeJS.Signals; isTime: () => Promise<boolean> }) {
   const startMs = performance.now()
   const child = spawn(process.execPath, ["--import", REPORT_USAGE, LAUNCHER, ...args], {
@@ -131,7 +132,10 @@ async function run(args: ReadonlyArray<string>, stop?: { signal: NodeJS.Signals;
   assert.ok(maxRSS / 1_024 < RSS_MIB_MAX, "the command's memory must not grow with the data")
 }
 
-/** `share`: how much of partition 0 is done. */
+/**
+ * Runs a command to completion, with interruptions if `--interrupt` is set. `share` returns the finished fraction of
+ * partition 0.
+ */
 async function complete(args: ReadonlyArray<string>, share: () => Promise<number>): Promise<void> {
   if (values.interrupt) {
     await run(args, { signal: "SIGKILL", isTime: async () => (await share()) > 0.2 })

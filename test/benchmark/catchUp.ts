@@ -1,9 +1,9 @@
 /**
- * `npm run bench:catch-up`: how fast a node that was away gets what it has missed, and what clients feel of it meanwhile.
+ * `npm run bench:catch-up`: how fast a node catches up after it was down, and how that affects clients.
  *
- * Three nodes on this machine; one is killed, the others take `--mib` of records, it comes back. A client writes small records to
- * another topic at a fixed rate, before and while it catches up. Beside it stands a plain copy of the same size over TCP on the same
- * disk (`PlainCopy`).
+ * Three nodes run on this host. One is killed, the others accept `--mib` MiB of records, and the node is restarted. A
+ * client writes small records to another topic at a fixed rate, before and during the catch-up. For comparison,
+ * `PlainCopy` copies the same amount over TCP to the same disk.
  *
  *   npm run bench:catch-up -- [--mib 2048] [--partitions 4] [--rate 1000] [--seconds 8]
  */
@@ -72,7 +72,7 @@ interface Latency {
   readonly maxMs: number
 }
 
-/** What a client with small records feels. */
+/** Measures the latency of a client that produces small records. */
 const foreground = async (cluster: DevCluster): Promise<Latency> => {
   const load = ["--rate", values.rate, "--record-size", "100", "-n", "8", "--warm-up", "0.5", "-d", values.seconds]
   const { stdout, stderr } = await cluster.run("bench", "--topic", FOREGROUND, ...load, "-q", "--json", "-")
@@ -81,7 +81,7 @@ const foreground = async (cluster: DevCluster): Promise<Latency> => {
 }
 
 const shown = ({ p50Ms, p99Ms, maxMs }: Latency): string =>
-  `p50 ${p50Ms.toFixed(2)} ms, p99 ${p99Ms.toFixed(2)} ms, at most ${maxMs.toFixed(0)} ms`
+  `p50 ${p50Ms.toFixed(2)} ms, p99 ${p99Ms.toFixed(2)} ms, max ${maxMs.toFixed(0)} ms`
 
 const cluster = await DevCluster.start()
 try {
@@ -105,11 +105,11 @@ try {
   const { seconds, copy, quiet, busy } = await Effect.runPromise(Effect.scoped(program))
   const speed = mib / seconds
   say(
-    `${mib} MiB in ${partitions} partitions were there again after ${seconds.toFixed(1)} s: ${speed.toFixed(0)} MiB/s`
+    `caught up on ${mib} MiB in ${partitions} partitions in ${seconds.toFixed(1)} s: ${speed.toFixed(0)} MiB/s`
   )
-  say(`a plain copy over TCP: ${copy.toFixed(0)} MiB/s, which makes ${(speed / copy).toFixed(2)} of it`)
-  say(`a small produce meanwhile: ${shown(busy)}`)
-  say(`                   before: ${shown(quiet)}`)
+  say(`plain copy over TCP: ${copy.toFixed(0)} MiB/s (the catch-up is ${(speed / copy).toFixed(2)} times as fast)`)
+  say(`produce latency during the catch-up: ${shown(busy)}`)
+  say(`produce latency before the catch-up: ${shown(quiet)}`)
 } finally {
   await cluster.dispose()
 }

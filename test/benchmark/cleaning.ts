@@ -1,12 +1,12 @@
 /**
- * What compaction does to producers: the latency of single acknowledged records to one topic, alone and while another topic of
- * many keys is compacted in the same process; and how fast that is.
+ * Measures the speed of compaction and its effect on producers: the latency of single records to one topic, first alone
+ * and then while the broker compacts another topic with many keys.
  *
  *   node test/benchmark/cleaning.ts [--keys 20000] [--times 50] [--value-bytes 100] [--batch 500] [--codec 0..4]
  *     [--dedupe-bytes 134217728] [--seconds 10]
  *
- * Each key is written `times` times, one after the other. Prints one line of JSON; `longestTurnMs` is what the broker's event loop
- * did without a pause, in processor time. Run it on a quiet machine: the other figures are a process's, not a model's.
+ * Each key is written `times` times, in rotation. The output is one line of JSON. `longestTurnMs` is the CPU time of
+ * the broker's longest event-loop tick. The other figures are wall-clock times, so run this on an idle host.
  */
 import { randomBytes } from "node:crypto"
 import { readdirSync, readFileSync, statSync } from "node:fs"
@@ -43,7 +43,7 @@ interface Load {
 
 const fill = async (peer: Peer, topic: Topic, load: Load): Promise<void> => {
   const { keys, times, valueBytes, batchRecords, codec } = load
-  // Far more than what a codec looks back to: it compresses as text of people does, to a half or less.
+  // The text is much larger than a codec's window, so it compresses like natural text, to half its size or less.
   const text = randomBytes(2 ** 20 + valueBytes).toString("hex")
   for (let n = 0; n < keys * times; ) {
     const records = Array.from({ length: Math.min(batchRecords, keys * times - n) }, () => {
@@ -59,7 +59,7 @@ const fill = async (peer: Peer, topic: Topic, load: Load): Promise<void> => {
   }
 }
 
-/** Milliseconds of each of many single records, sent one after the other while `goesOn`. */
+/** Sends single records in sequence while `goesOn` returns true, and returns their latencies in milliseconds. */
 const latencies = async (peer: Peer, topic: Topic, goesOn: () => boolean): Promise<ReadonlyArray<number>> => {
   const times: Array<number> = []
   while (goesOn()) {
@@ -99,7 +99,7 @@ await broker.start()
 try {
   const peer = await Peer.connect(broker.port)
   const probe = await createTopic(peer, "probe")
-  // Not compacted while it is filled.
+  // The compaction lag keeps the cleaner away while the topic is filled.
   const kv = await createTopic(peer, "kv", {
     "cleanup.policy": "compact",
     "min.compaction.lag.ms": "3600000",
@@ -118,7 +118,7 @@ try {
   const aloneAt = Date.now()
   const alone = await latencies(peer, probe, until(performance.now() + seconds * 1_000))
   const before = logBytes(broker.dataDir, "kv")
-  // One of each key, and the active segment, which is never compacted.
+  // Compaction leaves one record per key, and the active segment, which is never compacted.
   const left = (before / load.times) * 1.05 + SEGMENT_BYTES
   const startedAt = Date.now()
   const configs = [{ name: "min.compaction.lag.ms", configOperation: 0, value: "0" }]

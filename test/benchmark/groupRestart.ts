@@ -1,10 +1,10 @@
 /**
- * How long a coordinator loads, before and after its log is compacted:
+ * Measures how long a group coordinator takes to load, before and after its log is compacted:
  * `npm run bench:group-restart -- [--commits 1000000] [--partitions 100]`.
  *
- * One group commits so many offsets, for few partitions, over and over: a history of which almost nothing counts. The broker is
- * stopped and started; measured is from its readiness until it answers for the group. Then the cleaner has its way, and
- * the same is measured again. The last committed offsets must be the same each time.
+ * One group repeatedly commits offsets for a few partitions, so almost all of its log is obsolete. The broker is
+ * restarted, and the time from its readiness until it serves the group is measured. Then the cleaner compacts the log,
+ * and the measurement is repeated. The last committed offsets must be the same each time.
  */
 import { readdirSync, statSync } from "node:fs"
 import { join } from "node:path"
@@ -22,9 +22,9 @@ import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerPr
 const GROUP = "history"
 const TOPIC = "t"
 const PIPELINE = 16
-/** Compaction is done when the log has kept its size for so long. */
+/** Compaction counts as finished when the size of the log has not changed for this long. */
 const QUIET_MS = 5_000
-/** How long a busy machine may let the cleaner wait; it may also have been there already. */
+/** The time to wait for the cleaner's first pass on a busy host. The pass may also have happened already. */
 const FIRST_PASS_MS_MAX = 30_000
 const COMPACTION_MS_MAX = 300_000
 
@@ -74,9 +74,11 @@ const commitHistory = async ({ broker, commits, partitions }: History): Promise<
 }
 
 export interface Restart {
-  /** From the start of the process until it answers anything. The coordinator loads meanwhile. */
+  /**
+   * The time from the start of the process to its first response. The coordinator is already loading during this time.
+   */
   readonly readyMs: number
-  /** From there until it knows what the group has committed. */
+  /** The time from the first response until the broker returns the group's offsets. */
   readonly loadMs: number
   readonly logBytes: number
 }
@@ -94,13 +96,13 @@ const restart = async ({ broker, commits, partitions }: History): Promise<Restar
     const offsets = topics.flatMap((topic) => topic.partitions.map(({ committedOffset }) => committedOffset))
     const last = Math.ceil(commits / partitions) - 1
     const right = offsets.length === partitions && offsets.every((offset) => offset === last)
-    if (!right) throw new Error(`the group has committed ${offsets.slice(0, 10)}…, and should have ${last} everywhere`)
+    if (!right) throw new Error(`The group's offsets are ${offsets.slice(0, 10)}…, but all should be ${last}.`)
     const loadMs = Math.round(performance.now() - ready)
     return { readyMs: Math.round(broker.readyMs), loadMs, logBytes: logBytes(broker) }
   }
 }
 
-/** Of the settled files; what the WAL still holds is not among them. */
+/** Returns the size of the segment files, without the records that are still only in the WAL. */
 const logBytes = (broker: BrokerProcess): number => {
   const topics = join(broker.dataDir, "topics")
   let bytes = 0
@@ -119,7 +121,7 @@ const compacted = async (broker: BrokerProcess): Promise<void> => {
   let since = began
   while (performance.now() - since < quietMs) {
     if (performance.now() - began > COMPACTION_MS_MAX) {
-      throw new Error(`the log still changes its size after ${COMPACTION_MS_MAX} ms`)
+      throw new Error(`The size of the log is still changing after ${COMPACTION_MS_MAX} ms.`)
     }
     await pause(250)
     const now = logBytes(broker)

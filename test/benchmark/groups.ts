@@ -1,8 +1,8 @@
 /**
- * How quick groups are: `npm run bench:groups -- [--bootstrap HOST:PORT] [--pid PID] [--seconds 20] [--times 5]`.
+ * Measures consumer groups: `npm run bench:groups -- [--bootstrap HOST:PORT] [--pid PID] [--seconds 20] [--times 5]`.
  *
- * Without an address a durable broker of ours is started for it; with one the same loads go to whatever listens there, Apache
- * Kafka for one. `--pid` names its process, for the processor time. Prints one JSON object.
+ * Without `--bootstrap`, it starts a durable chronik-effect broker. With it, the same workloads run against any broker,
+ * such as Apache Kafka. `--pid` gives that broker's process id, for its CPU time. The output is one JSON object.
  */
 import { parseArgs } from "node:util"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
@@ -47,8 +47,8 @@ const measure = async (target: Target, times: number, seconds: number) => {
   return {
     "first record after subscribe": first,
     [`rebalance of ${MEMBERS} classic members, ${PARTITIONS} partitions`]: classic,
-    [`one more member of ${MEMBERS} of the consumer protocol`]: { tookMs: rounded(tookMs), heartbeats },
-    [`${GROUPS} groups committing each second`]: {
+    [`adding one member to ${MEMBERS}, consumer protocol`]: { tookMs: rounded(tookMs), heartbeats },
+    [`${GROUPS} groups committing once per second`]: {
       commits,
       p50Ms: rounded(p50Ms),
       p99Ms: rounded(p99Ms),
@@ -73,5 +73,5 @@ const withTarget = async <A>(use: (target: Target) => Promise<A>): Promise<A> =>
 
 const report = await withTarget((target) => measure(target, Number(values.times), Number(values.seconds)))
 process.stdout.write(`${JSON.stringify(report, undefined, 2)}\n`)
-// Clients that were disconnected keep timers of their own.
+// Disconnected clients leave timers running, which would keep the process alive.
 process.exit(0)

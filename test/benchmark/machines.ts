@@ -1,8 +1,8 @@
 /**
- * What the machines cost by themselves, without disk, network or fibers: `npm run bench:machines`.
+ * `npm run bench:machines`: the cost of the state machines alone, without disk, network or fibers.
  *
- * Bytes are all that was allocated meanwhile, as V8 counts it, by the machines and by the loop that drives them.
- * Everything that is counted as committed was applied and compared.
+ * The byte counts are all allocations that V8 reports, by the state machines and by the loop that drives them.
+ * Everything that is counted as committed was applied and checked.
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8"
 import { runInNewContext } from "node:vm"
@@ -30,13 +30,16 @@ interface Cost {
   readonly bytesEach: number
 }
 
-/** Since the start of the process. The type definitions do not know the field yet. */
+/** Returns the bytes allocated since the process started. The type definitions do not have this field yet. */
 const allocatedBytes = (): number =>
   (getHeapStatistics() as unknown as { readonly total_allocated_bytes: number }).total_allocated_bytes
 
 const REPEATS = 3
 
-/** Runs `work`, which does `count` things, a few times and says what one cost when it went best. Processor time, not the wall's. */
+/**
+ * Runs `work`, which performs `count` operations, several times. Returns the cost per operation of the best run, in CPU
+ * time.
+ */
 const measure = (count: number, work: () => void): Cost => {
   let best: Cost | undefined
   for (let i = 0; i < REPEATS; i++) {
@@ -57,7 +60,7 @@ const print = (what: string, { perSecond, bytesEach }: Cost): void =>
   )
 
 const must = (condition: boolean, what: string): void => {
-  if (!condition) throw new Error(`the benchmark did not do its work: ${what}`)
+  if (!condition) throw new Error(`The benchmark is invalid. It expected that ${what}.`)
 }
 
 // --- raft
@@ -84,7 +87,7 @@ class RaftGroup {
     must(this.nodes[0]!.role === "leader", "a leader was elected")
   }
 
-  /** Everything is durable at once and arrives at once. */
+  /** Runs the nodes until they are idle. Writes are durable at once, and messages arrive at once. */
   pump(): void {
     for (let busy = true; busy; ) {
       busy = false
@@ -110,9 +113,9 @@ class RaftGroup {
     const payload = new Uint8Array(100)
     for (let done = 0; done < total; done += batch) {
       for (let i = 0; i < batch; i++)
-        must(leader.propose(this.nowMs, done + i, payload) === "proposed", "a proposal was taken")
+        must(leader.propose(this.nowMs, done + i, payload) === "proposed", "a proposal was accepted")
       this.pump()
-      // The newest snapshot covers what was applied, as in a broker that takes them by growth.
+      // The latest snapshot covers the applied entries, as in a broker that takes snapshots as its log grows.
       if (done % 10_000 === 0) {
         for (const node of this.nodes) {
           const index = node.appliedIndex
@@ -130,11 +133,11 @@ const benchRaft = (nodes: number, batch: number): void => {
   group.propose(20_000, batch)
   const before = { applied: group.applied, steps: group.steps }
   const cost = measure(total, () => group.propose(total, batch))
-  must(group.applied - before.applied >= REPEATS * total, "all were applied")
+  must(group.applied - before.applied >= REPEATS * total, "all entries were applied")
   const steps = (group.steps - before.steps) / REPEATS
-  print(`raft, ${nodes} node${nodes > 1 ? "s" : ""}, ${batch} a batch, committed entries`, cost)
+  print(`raft, ${nodes} node${nodes > 1 ? "s" : ""}, ${batch} per batch, committed entries`, cost)
   if (nodes > 1)
-    print("  messages stepped", {
+    print("  messages handled", {
       perSecond: (cost.perSecond * steps) / total,
       bytesEach: (cost.bytesEach * total) / steps
     })
@@ -203,7 +206,7 @@ class Trio implements Outbox<number> {
 
   #sendTo(leader: Replica<number>, peer: number): void {
     for (let plan = leader.planSend(0, peer, 0); plan !== undefined; plan = leader.planSend(0, peer, 0)) {
-      // One record a batch: the offset is the place.
+      // Each batch has one record, so its offset is its index.
       const batches = this.log.slice(plan.from, plan.limit)
       const frame = leader.confirmSend(0, plan, plan.from + batches.length, batches.length * 100, batches)
       if (frame === undefined) return
@@ -217,7 +220,7 @@ class Trio implements Outbox<number> {
     for (let done = 0; done < total; done += batch) {
       for (let i = 0; i < batch; i++) {
         const result = leader.append(0, 1, 100, true)
-        must(result._tag === "Appended", "an append was taken")
+        must(result._tag === "Appended", "an append was accepted")
         if (result._tag !== "Appended") return
         this.log.push({ epoch: 0, baseOffset: result.baseOffset, endOffset: result.baseOffset + 1, data: 0 })
         this.#written.set(leader, result.sequence)
@@ -233,16 +236,16 @@ const benchReplica = (batch: number): void => {
   trio.produce(20_000, batch)
   const frames = trio.frames
   const cost = measure(total, () => trio.produce(total, batch))
-  must(trio.highWatermark === trio.log.length, "all were committed")
+  must(trio.highWatermark === trio.log.length, "all batches were committed")
   const sent = (trio.frames - frames) / REPEATS
-  print(`partition, 3 replicas, ${batch} batches a flight, committed batches`, cost)
-  print("  frames", {
+  print(`partition, 3 replicas, ${batch} per request, committed batches`, cost)
+  print("  append requests", {
     perSecond: (cost.perSecond * sent) / total,
     bytesEach: (cost.bytesEach * total) / sent
   })
 }
 
-/** An idle partition asks for no tick, and one that comes anyway does nothing. */
+/** An idle partition requests no timer tick, and a tick that arrives anyway does nothing. */
 const benchIdle = (): void => {
   const count = 10_000
   collect()
@@ -259,8 +262,8 @@ const benchIdle = (): void => {
   const cost = measure(replicas.length * rounds, () => {
     for (let round = 0; round < rounds; round++) for (const replica of replicas) replica.tick(round)
   })
-  print("idle partition, ticks (none is ever asked for)", cost)
-  console.log(`idle partition, a third of them leaders: ${bytes.toFixed(0)} B each, with this benchmark's own share`)
+  print("idle partition, ticks (it never requests one)", cost)
+  console.log(`idle replica, one in three a leader: ${bytes.toFixed(0)} B each, including the benchmark's overhead`)
 }
 
 // --- the controller
@@ -299,7 +302,7 @@ const answersTo = (
     answer: { _tag: "Position", position: { epoch: 0, offset: 1000 } }
   }))
 
-/** Node 1 leads everything and dies. From the end of its session to the last election applied. */
+/** Node 1 leads all partitions and fails. Measures from the end of its session until the last election is applied. */
 const benchFailover = (): void => {
   let { image, index } = clusterImage()
   const controller = new Controller(defaultControllerOptions, new Prng(1))
@@ -346,14 +349,13 @@ const benchFailover = (): void => {
     turn(() => controller.tick(nowMs))
     pump()
   }
-  must(led() === 0, "every partition has another leader")
+  must(led() === 0, "every partition has a new leader")
   console.log(
-    `controller, ${PARTITIONS.toLocaleString("en")} partitions fail over: ${ms.toFixed(1)} ms of its time, ` +
-      `${commands} commands of ${(bytes / 1024).toFixed(0)} KiB in all`
+    `controller, failover of ${PARTITIONS.toLocaleString("en")} partitions: ${ms.toFixed(1)} ms, ${commands} ` + `commands, ${(bytes / 1024).toFixed(0)} KiB in total`
   )
 }
 
-// First: what else has run leaves garbage that is collected meanwhile.
+// This runs first, because garbage from the other benchmarks would distort its memory measurement.
 benchIdle()
 for (const nodes of [1, 3]) for (const batch of [1, 64]) benchRaft(nodes, batch)
 for (const batch of [1, 64]) benchReplica(batch)

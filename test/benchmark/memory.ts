@@ -1,9 +1,10 @@
 /**
- * What a broker's memory is after many records: `node test/benchmark/memory.ts [millions of records, default 10] [launcher]`.
+ * Measures a broker's memory after many records: `node test/benchmark/memory.ts [millions of records, default 10]
+ * [launcher]`.
  *
- * A durable broker in a process of its own takes records of 100 bytes in batches of 1,000; its resident memory is printed
- * before, at the end of the load, at its peak, and when it has been idle until two readings a second apart agree. It fails
- * when the idle broker holds more than the limit: what was written must not stay in memory.
+ * A durable broker in its own process accepts records of 100 bytes in batches of 1,000. Its resident memory is printed
+ * before the load, after it, at its peak, and once two readings one second apart agree. The run fails if the idle
+ * broker exceeds the limit, because written records must not stay in memory.
  */
 import { readFileSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
@@ -24,7 +25,7 @@ const SETTLED_MB = 1
 const batches = (Number(process.argv[2] ?? 10) * 1_000_000) / RECORDS_A_BATCH
 const broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"], process.argv[3])
 
-/** In MB: `VmRSS` is now, `VmHWM` the highest so far. */
+/** Returns the current (`VmRSS`) or the peak (`VmHWM`) resident memory in MB. */
 function resident(field: "VmRSS" | "VmHWM"): number {
   const match = readFileSync(`/proc/${broker.pid}/status`, "utf8").match(new RegExp(`${field}:\\s+(\\d+)`))
   return Number(match?.[1]) / 1024
@@ -64,9 +65,9 @@ try {
   const settled = await idle()
   const mb = (value: number) => `${Math.round(value)} MB`
   console.log(
-    `${batches * RECORDS_A_BATCH} records in ${seconds.toFixed(1)} s: resident ${mb(before)} before, ${mb(after)} after, ${mb(settled)} idle, ${mb(resident("VmHWM"))} at most`
+    `${batches * RECORDS_A_BATCH} records in ${seconds.toFixed(1)} s: resident ${mb(before)} before, ` + `${mb(after)} after, ${mb(settled)} idle, ${mb(resident("VmHWM"))} peak`
   )
-  if (settled > IDLE_MB_MAX) throw new Error(`An idle broker holds ${mb(settled)}, and ${IDLE_MB_MAX} MB is the limit.`)
+  if (settled > IDLE_MB_MAX) throw new Error(`The idle broker uses ${mb(settled)}, but the limit is ${IDLE_MB_MAX} MB.`)
 } finally {
   await broker.dispose()
 }

@@ -1,8 +1,10 @@
 /**
- * What changes and questions of metadata take: `npm run bench:metadata -- [--bootstrap host:port] [--replication-factor 3] [--json]`.
+ * Measures metadata requests and changes: `npm run bench:metadata -- [--bootstrap host:port] [--replication-factor 3]
+ * [--json]`.
  *
- * Without `--bootstrap` it starts three nodes of ours; `--set name=value` configures them. Requests go to the brokers in turn, so that
- * forwarding is part of the figures. A row ends after its rounds or its time, and its first fifth is warm-up. Topics are deleted at the end.
+ * Without `--bootstrap`, it starts three chronik-effect nodes, which `--set name=value` configures. Requests go to the
+ * brokers in rotation, so the figures include forwarding. A row ends after a number of rounds or a time limit, and its
+ * first fifth is warm-up. The topics are deleted at the end.
  */
 import { parseArgs } from "node:util"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
@@ -52,7 +54,7 @@ const timed = Effect.fnUntraced(function* (rounds: number, round: (i: number) =>
 const check = (what: string, told: { readonly errorCode: number; readonly errorMessage?: string | null }) =>
   told.errorCode === ErrorCode.NONE ? Effect.void : Effect.fail(brokerError(told.errorCode, what, told.errorMessage))
 
-/** Kafka answers a creation before its brokers know of it. */
+/** Retries a call. Kafka confirms the creation of a topic before all its brokers know the topic. */
 const insisting = <A>(call: Effect.Effect<A, ClientError>) =>
   Effect.retry(call, {
     while: (error) => error.retriable,
@@ -85,7 +87,7 @@ const connectAll = Effect.fnUntraced(function* (kafka: KafkaClient) {
   return links
 })
 
-/** For each partition, what writes a record to it with acks=all. */
+/** Returns one effect per partition, which writes a record to it with acks=all. */
 const writersOf = Effect.fnUntraced(function* (links: Links, i: number, topic: string, creates = false) {
   const { topicId, partitions } = yield* describe(inTurn(links, i), topic, creates)
   return yield* Effect.forEach(partitions, ({ partitionIndex: partition, leaderId }) =>
@@ -95,7 +97,10 @@ const writersOf = Effect.fnUntraced(function* (links: Links, i: number, topic: s
   )
 })
 
-/** Records a second of clients that each name a new topic and write to it in a closed loop, the creations included. */
+/**
+ * Measures the records per second of clients that each auto-create a topic and write to it in a closed loop. The time
+ * includes the creations.
+ */
 const autoCreating = Effect.fnUntraced(function* (clients: ReadonlyArray<Links>, fresh: () => string) {
   const since = performance.now()
   let records = 0

@@ -1,8 +1,8 @@
 /**
- * `npm run bench:moves`: how long a partition needs to move to other nodes while it is written to, and how long its clients wait.
+ * `npm run bench:moves`: how long the reassignment of a partition takes under load, and how long its producers wait.
  *
- * Three nodes, one partition with two replicas. Each round takes the leader's place away: the third node gets a copy, somebody else
- * leads, the old leader drops out.
+ * The cluster has three nodes, and one partition with two replicas. Each round replaces the leader's replica: the third
+ * node gets a copy, the leadership moves, and the old leader is removed.
  *
  *   npm run bench:moves -- [--rounds 50] [--record-size 1000] [--batch 100]
  */
@@ -58,7 +58,7 @@ const move = (client: KafkaClient, replicas: ReadonlyArray<number>) =>
       const topics = [{ name: TOPIC, partitions: [{ partitionIndex: 0, replicas }] }]
       const answer = yield* connection.request(AlterPartitionReassignmentsApi, { timeoutMs: 10_000, topics }, 10_000)
       const errorCode = answer.responses[0]!.partitions[0]!.errorCode as ErrorCode
-      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "The move")
+      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "The reassignment")
     })
   )
 
@@ -67,7 +67,7 @@ const quantile = (sorted: ReadonlyArray<number>, share: number): number =>
 
 const shown = (times: Array<number>): string => {
   times.sort((a, b) => a - b)
-  return `${quantile(times, 0.5).toFixed(0)} ms in the median, ${quantile(times, 0.9).toFixed(0)} ms at 90 %, ${times.at(-1)!.toFixed(0)} ms at most`
+  return `p50 ${quantile(times, 0.5).toFixed(0)} ms, p90 ${quantile(times, 0.9).toFixed(0)} ms, max ` + `${times.at(-1)!.toFixed(0)} ms`
 }
 
 const program = (bootstrap: string) =>
@@ -99,10 +99,10 @@ const program = (bootstrap: string) =>
       yield* write(client)
       times.push(took)
       silences.push(silence)
-      say(`${replicas} led by ${leader} to ${target}: ${took.toFixed(0)} ms, silent for ${silence.toFixed(0)} ms`)
+      say(`${replicas} (leader ${leader}) to ${target}: ${took.toFixed(0)} ms, no acknowledgement for ` + `${silence.toFixed(0)} ms`)
     }
-    say(`${times.length} moves under load took ${shown(times)}`)
-    say(`the longest time without an acknowledgement in each: ${shown(silences)}`)
+    say(`${times.length} reassignments under load: ${shown(times)}`)
+    say(`longest time without an acknowledgement per reassignment: ${shown(silences)}`)
   })
 
 const cluster = await DevCluster.start()

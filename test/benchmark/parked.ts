@@ -1,11 +1,11 @@
 /**
- * `npm run bench:parked`: what fetches cost that wait.
+ * `npm run bench:parked`: the cost of long-polling fetches.
  *
  *   npm run bench:parked -- [--connections 1000] [--each 10] [--seconds 5] [--appends 2000]
  *
- * 1. `connections` x `each` parked fetches, and nothing else: processor time of the broker while nothing happens.
- * 2. Appends to one partition, one after the other: alone, with all those fetches parked elsewhere, and with a thousand more
- *    parked on that very partition whose `min.bytes` is never reached. Processor time of the broker for each append.
+ * 1. The CPU time of an idle broker with `connections` x `each` waiting fetches.
+ * 2. The broker's CPU time per append to one partition: alone, with those fetches waiting on other partitions, and with
+ *    1,000 more waiting on this partition for a `min.bytes` that is never reached.
  */
 import { readFileSync, rmSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
@@ -30,7 +30,7 @@ const PER_CONNECTION = 500
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`)
 
-/** Milliseconds of processor time that the broker has used so far. */
+/** Returns the CPU time that the broker has used so far, in milliseconds. */
 const usedMs = (pid: number): number => {
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ")
   return (Number(fields[11]) + Number(fields[12])) * 10
@@ -57,16 +57,16 @@ try {
     for (let i = 0; i < appends; i++) await produce(peer, busy, batch)
     const cpu = ((usedMs(broker.pid) - before) * 1000) / appends
     const wall = ((performance.now() - started) * 1000) / appends
-    say(`${title}: ${cpu.toFixed(1)} us of processor time an append, ${wall.toFixed(0)} us a round trip`)
+    say(`${title}: ${cpu.toFixed(1)} µs of CPU per append, ${wall.toFixed(0)} µs per round trip`)
   }
   const idle = async (title: string) => {
     const before = usedMs(broker.pid)
     await pause(Number(values.seconds) * 1000)
     const share = (usedMs(broker.pid) - before) / (Number(values.seconds) * 10)
-    say(`${title}: ${share.toFixed(2)} % of a processor while idle`)
+    say(`${title}: ${share.toFixed(2)} % of a core while idle`)
   }
   await append("appends alone")
-  await idle("nothing parked")
+  await idle("no waiting fetches")
 
   const [connections, each] = [Number(values.connections), Number(values.each)]
   for (let i = 0; i < connections; i++) {
@@ -80,9 +80,9 @@ try {
   await pause(Number(values.seconds) * 1000)
   const share = (usedMs(broker.pid) - before) / (Number(values.seconds) * 10)
   say(
-    `${connections * each} parked fetches on ${connections} connections: ${share.toFixed(2)} % of a processor while idle`
+    `${connections * each} waiting fetches on ${connections} connections: ${share.toFixed(2)} % of a core ` + "while idle"
   )
-  await append(`appends beside ${connections * each} fetches parked elsewhere`)
+  await append(`appends with ${connections * each} fetches waiting on other partitions`)
 
   for (let i = 0; i < BUSY_READERS / PER_CONNECTION; i++) {
     await park(
@@ -91,7 +91,7 @@ try {
       16 << 20
     )
   }
-  await append(`appends under ${BUSY_READERS} fetches that miss bytes of this partition`)
+  await append(`appends with ${BUSY_READERS} fetches waiting for more bytes of this partition`)
 } finally {
   await broker.dispose()
   rmSync(broker.dataDir, { recursive: true, force: true })

@@ -1,8 +1,9 @@
 /**
- * `npm run bench:recording`: what it costs that each request is recorded and measured.
+ * `npm run bench:recording`: the overhead of tracing and metrics per request.
  *
- * One broker under a steady load of small durable produces; every quarter of a second its recorder and measures are turned off or on again. What is
- * compared is the processor time of the broker for each request, which a busy machine disturbs less than the throughput.
+ * One broker runs under a steady load of small durable produces. Every 250 ms, its flight recorder and its metrics are
+ * turned off or on. The benchmark compares the broker's CPU time per request, which a busy host disturbs less than the
+ * throughput.
  */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
@@ -22,7 +23,7 @@ const WARM_UP_MS = 5_000
 
 const median = (values: ReadonlyArray<number>): number => [...values].sort((a, b) => a - b)[values.length >> 1]!
 
-/** Of the thread that does the work, in microseconds. */
+/** Returns the CPU time of the main thread in microseconds. */
 const processorMicros = (pid: number): number =>
   Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8").split(" ")[0]) / 1_000
 
@@ -79,9 +80,9 @@ async function compare(): Promise<void> {
   const pairs = found.on.map((on, i) => on / found.off[i]!)
   const [on, off, ratio] = [median(found.on), median(found.off), median(pairs)]
   console.log(
-    `${answered} requests; processor time of the broker for each: ${on.toFixed(2)} µs on, ${off.toFixed(2)} µs off`
+    `${answered} requests; broker CPU time per request: ${on.toFixed(2)} µs on, ${off.toFixed(2)} µs off`
   )
-  console.log(`recording and measuring costs ${((ratio - 1) * 100).toFixed(1)} % (median of ${pairs.length} pairs)`)
+  console.log(`tracing and metrics cost ${((ratio - 1) * 100).toFixed(1)} % (median of ${pairs.length} pairs)`)
 }
 
 try {

@@ -1,9 +1,9 @@
 /**
- * What replicating costs beside disk and sockets: `npm run bench:replicating`. Three nodes with all that stands between a partition's
- * log and a peer's connection (`core/node/Hosting`, its machines, the codec, the look at each batch) in one thread, under the load
- * that costs most: many partitions, with one small batch each in a flight.
+ * `npm run bench:replicating`: the cost of replication without disk and sockets. Three nodes run in one thread, with
+ * everything between a partition's log and a peer connection: `core/node/Hosting`, its state machines, the codec and
+ * the check of each batch. The load is the most expensive kind: many partitions, each with one small batch per request.
  *
- * Everything that is counted was committed on the leader and is held by both followers.
+ * Every counted record was committed on the leader and is stored by both followers.
  */
 import { concatBytes } from "../../packages/core/src/base/Bytes.ts"
 import type { Command } from "../../packages/core/src/metadata/Command.ts"
@@ -32,7 +32,7 @@ const TOPIC_ID = "AbCdEfGhIjKlMnOpQrStUg"
 type Data = Uint8Array
 type Held = HostedReplica<Data, MemoryLog>
 
-/** One record a batch, so the offset is the place. */
+/** Each batch has one record, so its offset is its index. */
 class MemoryLog implements ReplicaShell<Data> {
   readonly batches: Array<Batch<Data>> = []
   committedOffset = 0
@@ -111,7 +111,7 @@ class BenchNode {
   append(partition: number, data: Data): void {
     const hosted = this.held[partition]!
     const result = hosted.replica.append(this.nowMs, 1, data.length, true)
-    if (result._tag !== "Appended") throw new Error(`an append was refused: ${result.reason}`)
+    if (result._tag !== "Appended") throw new Error(`An append was rejected: ${result.reason}`)
     const { baseOffset, sequence } = result
     const batch = data.slice()
     setBaseOffset(batch, 0, baseOffset)
@@ -133,13 +133,13 @@ class BenchNode {
     })
   }
 
-  /** All that was written is durable. */
+  /** Marks all writes as durable. */
   sync(): void {
     for (const hosted of this.#touched) this.hosting.durable(hosted, hosted.shell.written)
     this.#touched.clear()
   }
 
-  /** The end of a round: what leaves, by peer. */
+  /** Ends a round, and returns the bytes to send to each peer. */
   round(): ReadonlyArray<readonly [number, Data]> {
     this.hosting.pump()
     this.hosting.nextDeadline()
@@ -189,7 +189,7 @@ class Trio {
     this.settle()
   }
 
-  /** Until nothing is under way. */
+  /** Runs the nodes until no message is in flight. */
   settle(): void {
     for (let busy = true; busy; ) {
       busy = false
@@ -241,6 +241,6 @@ for (const records of [1, 8, 64]) {
   trio.check()
   const bytes = (trio.bytes - before) / (ROUNDS * flights * records)
   console.log(
-    `${String(records).padStart(3)} records a flight, each of another partition: ${Math.min(...costs).toFixed(2)} µs and ${bytes.toFixed(0)} B on the wire a record, all three nodes`
+    `${String(records).padStart(3)} records per request, each for a different partition: ` + `${Math.min(...costs).toFixed(2)} µs and ${bytes.toFixed(0)} B on the wire per record, over all three ` + "nodes"
   )
 }

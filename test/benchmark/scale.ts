@@ -1,8 +1,9 @@
 /**
- * What a large cluster costs each of its nodes: `npm run bench:scale -- --nodes 100 --partitions 100000`.
+ * Measures what a large cluster costs each of its nodes: `npm run bench:scale -- --nodes 100 --partitions 100000`.
  *
- * The metadata, one node with its replicas, and the controller, in one process without disk, network or records. Node 1 dies: the
- * controller decides, and node 2 applies what it decides. Times are processor time; "longest" is what others had to wait for.
+ * The metadata, the controller and one node with its replicas run in one process, without disk, network or records.
+ * Node 1 fails, the controller elects new leaders, and node 2 applies the changes. Times are CPU time. "longest" is the
+ * longest single step, which blocks the event loop.
  */
 import { parseArgs } from "node:util"
 import { pack } from "msgpackr"
@@ -27,7 +28,7 @@ const PARTITIONS = Number(values.partitions)
 const TOPIC = 100
 const SELF = 2
 
-/** Processor time of this thread, all of it and the longest piece. */
+/** Measures the CPU time of this thread: the total and the longest single step. */
 class Stopwatch {
   totalMs = 0
   longestMs = 0
@@ -161,11 +162,11 @@ const failOver = (hosting: Hosting<never, Shell>): void => {
       carry(ready)
     }
   }
-  if (leaderless() > 0) throw new Error("the controller did not replace every leader")
-  say(`node 1 dies: ${lost.toLocaleString("en")} partitions led elsewhere, commands`, `${commands}, ${kib(bytes)}`)
+  if (leaderless() > 0) throw new Error("The controller did not replace every leader.")
+  say(`node 1 fails: ${lost.toLocaleString("en")} partitions get a new leader, commands`, `${commands}, ${kib(bytes)}`)
   sayTime("  the controller decides", deciding)
-  sayTime(`  node ${SELF} promises`, promising)
-  sayTime("  each node applies the metadata, and its replicas follow", applying)
+  sayTime(`  node ${SELF} promises the new epochs`, promising)
+  sayTime("  each node applies the metadata and updates its replicas", applying)
 }
 
 const ledBy = (metadata: MetadataImage, node: number): number => {
@@ -184,7 +185,7 @@ const hosting = hostingOf()
 const starting = new Stopwatch()
 starting.run(() => hosting.restored(image))
 while (hosting.pump());
-sayTime(`a node makes its ${hosting.hosted.size.toLocaleString("en")} replicas`, starting)
+sayTime(`a node opens its ${hosting.hosted.size.toLocaleString("en")} replicas`, starting)
 const reporting = new Stopwatch()
 const told = (): { readonly reports: number; readonly bytes: number } => {
   const reports = reporting.run(() => hosting.reports())
@@ -197,10 +198,10 @@ for (hosting.reportAll(); reports < led; heartbeats++) {
   reports += one.reports
   bytes += one.bytes
 }
-say(`  a new controller is told in ${heartbeats} heartbeats: ${reports.toLocaleString("en")} reports`, kib(bytes))
-sayTime("  to make them", reporting)
+say(`  a new controller receives in ${heartbeats} heartbeats: ${reports.toLocaleString("en")} reports`, kib(bytes))
+sayTime("  creating the reports", reporting)
 const idle = told()
 const perSecond = 1_000 / defaultControllerOptions.heartbeatMs
 say(`  a heartbeat of an idle node: ${idle.reports} reports`, `${idle.bytes} bytes`)
-say("  what the controller gets of all nodes", `${kib(idle.bytes * perSecond * NODES)}/s`)
+say("  heartbeats of all nodes at the controller", `${kib(idle.bytes * perSecond * NODES)}/s`)
 failOver(hosting)

@@ -1,9 +1,11 @@
 /**
- * `npm run bench:sustained`: each bulk load for a minute on a fresh broker, in slices, so that a rate that falls shows.
+ * `npm run bench:sustained`: runs each bulk load for a minute on a new broker. Results are shown per interval, so that
+ * a falling rate is visible.
  *
  *   npm run bench:sustained -- [--seconds 60] [--match TEXT] [--keep] [--kafka] [--dir FOLDER]
  *
- * `--keep`: without retention; a load ends early where the disk would get full. `--kafka`: Apache Kafka instead of ours.
+ * `--keep` turns retention off; a load then ends early if the disk would fill up. `--kafka` measures Apache Kafka
+ * instead.
  */
 import { mkdtempSync, rmSync, statfsSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -53,18 +55,18 @@ async function sustain(row: Row, folder: string, generators: Generators): Promis
 }
 
 function render(row: Row, slices: ReadonlyArray<Figures>): string {
-  if (slices.length === 0) return `${row.title}: left out, the disk has less than ${FREE_BYTES_MIN / 1e9} GB free.\n`
+  if (slices.length === 0) return `${row.title}: skipped, because the disk has less than ${FREE_BYTES_MIN / 1e9} GB free.\n`
   const line = (title: string, figure: string, divisor = 1) => {
     const all = slices.map((slice) => Math.round((slice[figure] ?? Number.NaN) / divisor))
     return `  ${title.padEnd(12)}${all.map((one) => String(one).padStart(6)).join("")}   median ${median(all)}\n`
   }
   return [
-    `${row.title}, each ${SLICE_SECONDS} s\n`,
+    `${row.title}, in intervals of ${SLICE_SECONDS} s\n`,
     line("MB/s", "MBps"),
     line("disk MB/s", "writtenMb", SLICE_SECONDS),
     line("disk busy %", "busyMs", 10 * SLICE_SECONDS),
     line("p99 ms", "p99us", 1_000),
-    line("longest ms", "maxus", 1_000),
+    line("max ms", "maxus", 1_000),
     line("resident MB", "residentMb"),
     line("errors", "errors")
   ].join("")

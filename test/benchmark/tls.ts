@@ -1,11 +1,13 @@
 /**
- * What TLS costs a produce, here and in Apache Kafka: each broker has a listener without and one with it, and the four are asked in turns.
+ * Measures the cost of TLS for produce requests, in chronik-effect and in Apache Kafka. Each broker has a plaintext and
+ * a TLS listener, and the rounds of the four are interleaved.
  *
  *   npm run bench:tls -- [--rounds 5] [--seconds 1] [--warm-up 3]
  *
- * Both show the same certificate and speak the same suite of TLS 1.3. Each connection has one request with acks=all under way; ours answers
- * it after an fsync, Kafka without one. A figure is the median of the rounds. The client shares the machine and encrypts as well, so the
- * broker's processor time says more about the broker than the throughput does.
+ * Both brokers use the same certificate and the same TLS 1.3 cipher suite. Each connection has one request with
+ * acks=all in flight. chronik-effect responds after an fsync, and Kafka without one. Each figure is the median of the
+ * rounds. The client shares the host and also encrypts, so the broker's CPU time says more about the broker than the
+ * throughput does.
  */
 import { randomBytes } from "node:crypto"
 import { readFileSync, rmSync, writeFileSync } from "node:fs"
@@ -81,13 +83,13 @@ const startKafka = Effect.fnUntraced(function* (folder: string) {
   return { name: "kafka", pid: kafka.pids[0]!, ports }
 })
 
-/** One listener of a broker, with a topic of its own and connections that stand. */
+/** Creates a topic for one listener of a broker, and opens the connections. */
 const openSide = Effect.fnUntraced(function* ({ name, pid, ports }: Broker, way: "plain" | "TLS", folder: string) {
   const [topic, port] = [way, ports[way]]
   const tls = way === "TLS" ? { authorities: readFileSync(join(folder, "ca.pem"), "utf8") } : undefined
   const client = yield* makeKafkaClient({ bootstrap: `${HOST}:${port}`, tls, patient: true })
   yield* createTopic(client, { name: topic, partitions: PARTITIONS, replicationFactor: 1, configs: TOPIC_CONFIGS })
-  // Kafka says "created" before all partitions serve.
+  // Kafka reports a topic as created before all partitions are ready.
   for (let i = 0; i < PARTITIONS; i++) yield* retrying(client.timeoutMs, () => listOffset(client, topic, i, LATEST))
   const { topicId } = yield* client.topic(topic)
   const lanes: Array<ProduceLane> = []
@@ -123,7 +125,7 @@ const measure = async ({ pid, lanes }: Side, { bytes, connections }: Load, secon
 }
 type Round = Awaited<ReturnType<typeof measure>>
 
-const COLUMNS = ["requests/s", "least-most", "MB/s", "p50 ms", "p99 ms", "broker µs/request"]
+const COLUMNS = ["requests/s", "min-max", "MB/s", "p50 ms", "p99 ms", "broker µs/request"]
 
 const cellsOf = (rounds: ReadonlyArray<Round>, { bytes }: Load): ReadonlyArray<string> => {
   const of = (figure: keyof Round, share = 0.5) =>
@@ -149,14 +151,14 @@ const { values } = parseArgs({
   }
 })
 for (const [name, value] of Object.entries(values)) {
-  if (!(Number(value) > 0)) throw new Error(`--${name} is "${value}", but it is a number above 0.`)
+  if (!(Number(value) > 0)) throw new Error(`--${name} must be a positive number, but is "${value}".`)
 }
 
 const compare = async (sides: ReadonlyArray<Side>, load: Load): Promise<void> => {
   for (const side of sides) await measure(side, load, Number(values["warm-up"]))
   const rounds = new Map(sides.map((side) => [side, [] as Array<Round>]))
   for (let round = 0; round < Number(values.rounds); round++) {
-    // What a broker has left for the disk must not always meet the same successor.
+    // The order alternates, so that one broker's deferred disk writes do not always slow down the same successor.
     for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
       rounds.get(side)!.push(await measure(side, load, Number(values.seconds)))
     }

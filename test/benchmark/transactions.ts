@@ -1,12 +1,14 @@
 /**
- * Transactions a second, and how long a reader of committed records waits for one: against a broker of its own, or any other.
+ * Measures transactions per second, and how long a read_committed consumer waits for a transaction. It starts a broker
+ * unless `--bootstrap` is given.
  *
  *   npm run bench:transactions -- [--bootstrap HOST:PORT] [--kafka] [--rounds 1] [--seconds 5]
  *
- * `--kafka` starts Apache Kafka beside it, and the two take turns.
+ * `--kafka` also starts Apache Kafka, and the measurements of the two brokers alternate.
  *
- * Each producer writes one record of 100 bytes to a partition of its own and commits, again and again. The reader has a fetch open when
- * the transaction begins; its time is measured from there, and beside it that of a record without a transaction.
+ * Each producer repeatedly writes one record of 100 bytes to its own partition and commits. The consumer has a fetch
+ * waiting when the transaction begins, and its latency is measured from then. The latency of a record without a
+ * transaction is shown for comparison.
  */
 import { rmSync } from "node:fs"
 import { parseArgs } from "node:util"
@@ -15,7 +17,7 @@ import { Peer } from "../badinput/Peer.ts"
 import { batchOf, createTopic, fetchOne, latestOffset, produce, type Topic } from "../badinput/Requests.ts"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { type Candidate, startKafka } from "./Candidates.ts"
+import { type Candidate, OURS, startKafka } from "./Candidates.ts"
 
 const PRODUCERS = [1, 16, 64]
 const VALUE = "x".repeat(90)
@@ -28,10 +30,13 @@ const at = (sorted: ReadonlyArray<number>, share: number): string =>
 const ascending = (values: ReadonlyArray<number>): ReadonlyArray<number> => [...values].sort((a, b) => a - b)
 
 const must = (errorCode: ErrorCode, what: string): void => {
-  if (errorCode !== ErrorCode.NONE) throw new Error(`${what}: the broker answers ${errorCode}`)
+  if (errorCode !== ErrorCode.NONE) throw new Error(`${what}: the broker responded with error code ${errorCode}`)
 }
 
-/** Kafka answers so while the transaction before is still ending (ours waits for that itself), or when a topic is young. */
+/**
+ * Kafka returns these errors while the previous transaction is still ending, or while a topic is new. chronik-effect
+ * waits for the previous transaction instead.
+ */
 const PASSING: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.CONCURRENT_TRANSACTIONS,
   ErrorCode.NOT_ENOUGH_REPLICAS,
@@ -48,7 +53,7 @@ const transact = async (client: TransactionClient, topic: Topic, partition: numb
   must(await client.end(true), "EndTxn")
 }
 
-/** Kafka makes the coordinator's topic behind its first answers. */
+/** Kafka creates the transaction state topic only after the first requests for it. */
 const COORDINATOR_MS = 20_000
 const initialized = async (client: TransactionClient): Promise<void> => {
   const since = performance.now()
@@ -81,7 +86,7 @@ const throughput = async (host: string, port: number, producers: number, seconds
   return { perSecond: Math.round(times.length / seconds), p50: at(sorted, 0.5), p99: at(sorted, 0.99) }
 }
 
-/** Milliseconds until a waiting reader has the record. */
+/** Measures the milliseconds until a waiting consumer receives a record. */
 const delays = async (host: string, port: number, isolationLevel: 0 | 1): Promise<ReadonlyArray<number>> => {
   const [writer, reader] = [await Peer.connect(port, host), await Peer.connect(port, host)]
   const topic = await createTopic(writer, `delays-${isolationLevel}-${Date.now()}`)
@@ -123,7 +128,7 @@ const round = async (
   for (const level of [0, 1] as const) {
     for (const { name, host, port } of brokers) {
       const times = await delays(host, port, level)
-      const what = level === 0 ? "a record, read at once" : "a transaction, read when committed"
+      const what = level === 0 ? "latency without a transaction" : "latency of a transaction, read_committed"
       console.log(`${name}, ${what}: p50 ${at(times, 0.5)} ms, p99 ${at(times, 0.99)} ms`)
     }
   }
@@ -136,7 +141,7 @@ let kafka: Candidate | undefined
 try {
   if (values.kafka) kafka = await startKafka(kafkaFolder)
   const [host = "", port = ""] = (values.bootstrap ?? own!.bootstrap).split(":")
-  const brokers = [{ name: values.bootstrap ?? "ours", host, port: Number(port) }]
+  const brokers = [{ name: values.bootstrap ?? OURS, host, port: Number(port) }]
   if (kafka !== undefined) brokers.push({ name: kafka.name, host: "127.0.0.1", port: kafka.port })
   for (let i = 0; i < Number(values.rounds); i++) await round(brokers)
 } finally {

@@ -1,5 +1,6 @@
 /**
- * Takes the assertions out of the machines while they are loaded, conditions included: what they cost is the difference.
+ * Removes the assertions, including their conditions, from the core modules as they load. Compare a run with and
+ * without this hook to see what they cost.
  *
  *   node --import ./test/benchmark/withoutAssertions.ts test/benchmark/machines.ts
  */
@@ -11,7 +12,7 @@ registerHooks({
     if (!url.includes("/packages/core/src/") || loaded.source === undefined) return loaded
     const source =
       typeof loaded.source === "string" ? loaded.source : new TextDecoder().decode(loaded.source as Uint8Array)
-    // Statements only: behind `false &&` neither the condition nor the message is evaluated.
+    // This matches statements only. After `false &&`, neither the condition nor the message is evaluated.
     return { ...loaded, source: source.replaceAll(/^(\s*)assert\(/gm, "$1false && assert(") }
   }
 })
