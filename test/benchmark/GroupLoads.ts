@@ -49,7 +49,8 @@ const makeTopic = async (peer: Peer, partitions: number): Promise<string> => {
     const { topics } = await peer.call(MetadataApi, 12, { topics: [{ name }] })
     const led = topics[0]?.partitions.filter(({ leaderId }) => leaderId >= 0).length
     if (led === partitions) return name
-    if (performance.now() > deadline) throw new Error(`Only ${led} partitions of the topic ${name} have a leader after one minute.`)
+    if (performance.now() > deadline)
+      throw new Error(`Only ${led} partitions of the topic ${name} have a leader after one minute.`)
   }
 }
 

@@ -41,7 +41,8 @@ const accept = (batch: Uint8Array, times: number): number => {
   const started = processorMicros()
   for (let i = 0; i < times; i++) {
     const budget = { hereBytes: TURN_UNFOLDED_BYTES_MAX, bytes: TURN_UNFOLDED_BYTES_MAX }
-    if (!(acceptBatch(batch, settings, 9, NOW, null, budget) instanceof Uint8Array)) throw new Error("The batch was rejected.")
+    if (!(acceptBatch(batch, settings, 9, NOW, null, budget) instanceof Uint8Array))
+      throw new Error("The batch was rejected.")
   }
   return (processorMicros() - started) / times
 }

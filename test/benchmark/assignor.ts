@@ -32,6 +32,7 @@ for (const { members, topics: count, partitions } of SHAPES) {
   const first = timed(members, new Map())
   const changes = [members + 1, members / 2, members * 2].map((size) => timed(size, first.assignment).ms)
   process.stdout.write(
-    `${members} members, ${count} topics of ${partitions} partitions: new group ${first.ms} ms; one more, ` + `half, twice as many members: ${changes.join(", ")} ms\n`
+    `${members} members, ${count} topics of ${partitions} partitions: new group ${first.ms} ms; one more, ` +
+      `half, twice as many members: ${changes.join(", ")} ms\n`
   )
 }

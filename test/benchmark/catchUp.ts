@@ -104,9 +104,7 @@ try {
   })
   const { seconds, copy, quiet, busy } = await Effect.runPromise(Effect.scoped(program))
   const speed = mib / seconds
-  say(
-    `caught up on ${mib} MiB in ${partitions} partitions in ${seconds.toFixed(1)} s: ${speed.toFixed(0)} MiB/s`
-  )
+  say(`caught up on ${mib} MiB in ${partitions} partitions in ${seconds.toFixed(1)} s: ${speed.toFixed(0)} MiB/s`)
   say(`plain copy over TCP: ${copy.toFixed(0)} MiB/s (the catch-up is ${(speed / copy).toFixed(2)} times as fast)`)
   say(`produce latency during the catch-up: ${shown(busy)}`)
   say(`produce latency before the catch-up: ${shown(quiet)}`)

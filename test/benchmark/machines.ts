@@ -351,7 +351,8 @@ const benchFailover = (): void => {
   }
   must(led() === 0, "every partition has a new leader")
   console.log(
-    `controller, failover of ${PARTITIONS.toLocaleString("en")} partitions: ${ms.toFixed(1)} ms, ${commands} ` + `commands, ${(bytes / 1024).toFixed(0)} KiB in total`
+    `controller, failover of ${PARTITIONS.toLocaleString("en")} partitions: ${ms.toFixed(1)} ms, ${commands} ` +
+      `commands, ${(bytes / 1024).toFixed(0)} KiB in total`
   )
 }
 

@@ -65,7 +65,8 @@ try {
   const settled = await idle()
   const mb = (value: number) => `${Math.round(value)} MB`
   console.log(
-    `${batches * RECORDS_A_BATCH} records in ${seconds.toFixed(1)} s: resident ${mb(before)} before, ` + `${mb(after)} after, ${mb(settled)} idle, ${mb(resident("VmHWM"))} peak`
+    `${batches * RECORDS_A_BATCH} records in ${seconds.toFixed(1)} s: resident ${mb(before)} before, ` +
+      `${mb(after)} after, ${mb(settled)} idle, ${mb(resident("VmHWM"))} peak`
   )
   if (settled > IDLE_MB_MAX) throw new Error(`The idle broker uses ${mb(settled)}, but the limit is ${IDLE_MB_MAX} MB.`)
 } finally {

@@ -67,7 +67,10 @@ const quantile = (sorted: ReadonlyArray<number>, share: number): number =>
 
 const shown = (times: Array<number>): string => {
   times.sort((a, b) => a - b)
-  return `p50 ${quantile(times, 0.5).toFixed(0)} ms, p90 ${quantile(times, 0.9).toFixed(0)} ms, max ` + `${times.at(-1)!.toFixed(0)} ms`
+  return (
+    `p50 ${quantile(times, 0.5).toFixed(0)} ms, p90 ${quantile(times, 0.9).toFixed(0)} ms, max ` +
+    `${times.at(-1)!.toFixed(0)} ms`
+  )
 }
 
 const program = (bootstrap: string) =>
@@ -99,7 +102,10 @@ const program = (bootstrap: string) =>
       yield* write(client)
       times.push(took)
       silences.push(silence)
-      say(`${replicas} (leader ${leader}) to ${target}: ${took.toFixed(0)} ms, no acknowledgement for ` + `${silence.toFixed(0)} ms`)
+      say(
+        `${replicas} (leader ${leader}) to ${target}: ${took.toFixed(0)} ms, no acknowledgement for ` +
+          `${silence.toFixed(0)} ms`
+      )
     }
     say(`${times.length} reassignments under load: ${shown(times)}`)
     say(`longest time without an acknowledgement per reassignment: ${shown(silences)}`)

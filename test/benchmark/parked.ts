@@ -80,7 +80,8 @@ try {
   await pause(Number(values.seconds) * 1000)
   const share = (usedMs(broker.pid) - before) / (Number(values.seconds) * 10)
   say(
-    `${connections * each} waiting fetches on ${connections} connections: ${share.toFixed(2)} % of a core ` + "while idle"
+    `${connections * each} waiting fetches on ${connections} connections: ${share.toFixed(2)} % of a core ` +
+      "while idle"
   )
   await append(`appends with ${connections * each} fetches waiting on other partitions`)
 

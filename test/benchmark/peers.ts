@@ -19,7 +19,14 @@ import { exitOnSignals } from "../kafka/Children.ts"
 import { missingForKafka } from "../kafka/Jars.ts"
 import * as Candidates from "./Candidates.ts"
 import { type Candidate, KAFKA, OURS } from "./Candidates.ts"
-import { buildBundle, compileGenerators, describeHost, type Generators, missingForGenerators, quiet } from "./Machine.ts"
+import {
+  buildBundle,
+  compileGenerators,
+  describeHost,
+  type Generators,
+  missingForGenerators,
+  quiet
+} from "./Machine.ts"
 import { type Options, readOptions } from "./PeerOptions.ts"
 import { type Figures, fillFetchTopic, headline, measure, median, type Row, rowsFor, SMALL_RECORDS } from "./Rows.ts"
 

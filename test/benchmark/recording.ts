@@ -79,9 +79,7 @@ async function compare(): Promise<void> {
   stopped = true
   const pairs = found.on.map((on, i) => on / found.off[i]!)
   const [on, off, ratio] = [median(found.on), median(found.off), median(pairs)]
-  console.log(
-    `${answered} requests; broker CPU time per request: ${on.toFixed(2)} µs on, ${off.toFixed(2)} µs off`
-  )
+  console.log(`${answered} requests; broker CPU time per request: ${on.toFixed(2)} µs on, ${off.toFixed(2)} µs off`)
   console.log(`tracing and metrics cost ${((ratio - 1) * 100).toFixed(1)} % (median of ${pairs.length} pairs)`)
 }
 

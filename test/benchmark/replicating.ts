@@ -241,6 +241,8 @@ for (const records of [1, 8, 64]) {
   trio.check()
   const bytes = (trio.bytes - before) / (ROUNDS * flights * records)
   console.log(
-    `${String(records).padStart(3)} records per request, each for a different partition: ` + `${Math.min(...costs).toFixed(2)} µs and ${bytes.toFixed(0)} B on the wire per record, over all three ` + "nodes"
+    `${String(records).padStart(3)} records per request, each for a different partition: ` +
+      `${Math.min(...costs).toFixed(2)} µs and ${bytes.toFixed(0)} B on the wire per record, over all three ` +
+      "nodes"
   )
 }

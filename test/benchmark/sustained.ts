@@ -55,7 +55,8 @@ async function sustain(row: Row, folder: string, generators: Generators): Promis
 }
 
 function render(row: Row, slices: ReadonlyArray<Figures>): string {
-  if (slices.length === 0) return `${row.title}: skipped, because the disk has less than ${FREE_BYTES_MIN / 1e9} GB free.\n`
+  if (slices.length === 0)
+    return `${row.title}: skipped, because the disk has less than ${FREE_BYTES_MIN / 1e9} GB free.\n`
   const line = (title: string, figure: string, divisor = 1) => {
     const all = slices.map((slice) => Math.round((slice[figure] ?? Number.NaN) / divisor))
     return `  ${title.padEnd(12)}${all.map((one) => String(one).padStart(6)).join("")}   median ${median(all)}\n`

@@ -142,7 +142,8 @@ const produce =
     at += 4
     while (bytes[at]! > 127) at++
     const [batch, batchEnd] = [at + 1, end - 3]
-    if (crc32c(bytes, batch + 21, batchEnd) !== bytes.readUInt32BE(batch + 17)) throw new Error("A batch has a bad CRC.")
+    if (crc32c(bytes, batch + 21, batchEnd) !== bytes.readUInt32BE(batch + 17))
+      throw new Error("A batch has a bad CRC.")
     const baseOffset = nextOffsets[partition]!
     nextOffsets[partition] = baseOffset + bytes.readUInt32BE(batch + 57)
     bytes.writeUIntBE(baseOffset, batch + 2, 6)

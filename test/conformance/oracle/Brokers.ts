@@ -79,7 +79,11 @@ export const startKafka = async (
   const listening = logins ? kafkaLoginSettings(ports[0]!, loginPort) : {}
   const directory = mkdtempSync(join(tmpdir(), "oracle-kafka-"))
   process.on("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }))
-  const kafka = await launchKafka({ directory, nodes: ports, settings: { ...replicated(nodes), ...more, ...listening } })
+  const kafka = await launchKafka({
+    directory,
+    nodes: ports,
+    settings: { ...replicated(nodes), ...more, ...listening }
+  })
   const side = sideAt("kafka", ports.map(({ client }) => `127.0.0.1:${client}`).join())
   return { side, loginPort, kill: kafka.kill, end: () => side.close().then(kafka.stop) }
 }

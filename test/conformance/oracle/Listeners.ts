@@ -34,9 +34,7 @@ const MODULES = "org.apache.kafka.common.security"
 const plainUsers = (options: string) => `${MODULES}.plain.PlainLoginModule required ${options};`
 
 const settingsOf = (ports: Ports, directory: string): Readonly<Record<string, string>> => {
-  const listeners = Object.entries(ports).map(
-    ([name, port]) => `${name}://127.0.0.1:${port}`
-  )
+  const listeners = Object.entries(ports).map(([name, port]) => `${name}://127.0.0.1:${port}`)
   return {
     listeners: listeners.join(),
     "advertised.listeners": listeners.join(),

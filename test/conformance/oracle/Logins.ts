@@ -2,7 +2,7 @@
  * Users who log in by SCRAM, the same on both brokers: a second listener beside the usual one, and who comes by it. The brokers themselves, and
  * whoever makes the users, come by the usual one.
  */
-import type { NodePorts } from "../../kafka/Launcher.ts"
+
 import { pbkdf2Sync } from "node:crypto"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
@@ -15,6 +15,7 @@ import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/mess
 import { parseScramChallenge } from "@chronik-effect/core/security/ScramMessages.ts"
 import { clientProof, SCRAM_MECHANISMS } from "@chronik-effect/server/io/ScramKeys.ts"
 import { Effect } from "effect"
+import type { NodePorts } from "../../kafka/Launcher.ts"
 import type { Run } from "./Run.ts"
 import type { Side, Wire } from "./Wire.ts"
 
