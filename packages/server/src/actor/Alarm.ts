@@ -1,16 +1,18 @@
 /**
- * One deadline that moves, for whoever drives a machine: after each input he sets it to the machine's next one.
+ * An alarm is a single movable deadline for the driver of a state machine. After each input, the driver sets it to the
+ * state machine's next deadline.
  *
- * A deadline that moves away is left where it is: the alarm then goes off early, the owner looks, finds nothing to do, and sets it
- * anew. So an election timer that each heartbeat puts off costs one comparison a heartbeat.
+ * Postponing the deadline does not move the timer. The alarm then fires early, and its owner finds nothing to do and
+ * sets it again. An election timer that every heartbeat postpones therefore costs one comparison per heartbeat.
  *
- * One that goes off late says that this process had no processor time. What came for it meanwhile waits in its sockets, and is read
- * first: a machine that takes others for dead because it slept itself would be wrong.
+ * An alarm that fires late means that this process got no CPU time. Messages that arrived meanwhile are waiting in its
+ * sockets and are read first. Otherwise a state machine would consider its peers dead only because it was stalled
+ * itself.
  */
 import { nextRound } from "../io/Turn.ts"
 import type { Deadline, Deadlines } from "./Deadlines.ts"
 
-/** Beyond what a timer is late by on a machine that has time. */
+/** More than the normal timer delay on a host that is not overloaded. */
 const LATE_MS = 20
 
 export class Alarm {
@@ -19,10 +21,12 @@ export class Alarm {
   readonly #ring: () => void
   #deadline: Deadline | undefined
   #dueMs = Number.POSITIVE_INFINITY
-  /** It has gone off late, and rings when the sockets have been read. */
+  /** Whether the alarm fired late and is waiting for the sockets to be read before it calls `ring`. */
   #isHeld = false
 
-  /** `nowMs`: the clock of the deadlines that are set. `ring` must not throw; it sets the alarm again. */
+  /**
+   * `nowMs` is the clock that the deadlines refer to. `ring` must not throw, and is expected to set the alarm again.
+   */
   constructor(deadlines: Deadlines["Service"], nowMs: () => number, ring: () => void) {
     this.#deadlines = deadlines
     this.#nowMs = nowMs
@@ -47,7 +51,7 @@ export class Alarm {
     const isLate = this.#nowMs() - this.#dueMs > LATE_MS
     this.#deadline = undefined
     if (isLate) {
-      // It stays due, so that nobody sets it meanwhile.
+      // Keep the alarm due, so that `set` has no effect in the meantime.
       this.#dueMs = Number.NEGATIVE_INFINITY
       this.#isHeld = true
       nextRound(this.#ringsNow)

@@ -1,10 +1,11 @@
 /**
- * One timer for all requests that wait: a heap of deadlines and one fiber that sleeps until the earliest.
+ * A shared timer for all waiting requests: a heap of deadlines, and one fiber that sleeps until the earliest.
  *
- * A timeout of Effect's own costs a fiber for each request; a parked fetch or an unanswered produce costs a heap entry here.
- * Time is the monotonic side of Effect's Clock, so that a jump of the wall clock expires nobody and tests can drive it.
+ * Effect's own timeout costs one fiber per request. Here, a delayed fetch or a pending produce costs one heap entry.
+ * Time comes from the monotonic part of Effect's Clock, so a wall-clock jump expires nothing and tests can control
+ * time.
  *
- * `onExpired` runs on the timer's fiber. It must not throw or block: it completes the request with what a timeout means.
+ * `onExpired` runs on the timer's fiber and must not throw or block. It completes the request with its timeout result.
  */
 import { type DeadlineHandle, DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
 import { Context, Effect, Layer, Queue } from "effect"
@@ -15,7 +16,7 @@ export type Deadline = DeadlineHandle<() => void>
 export class Deadlines extends Context.Service<
   Deadlines,
   {
-    /** Calls `onExpired` after `afterMillis`, unless removed before. */
+    /** Calls `onExpired` after `afterMillis`, unless the deadline is removed first. */
     readonly add: (afterMillis: number, onExpired: () => void) => Deadline
     readonly remove: (deadline: Deadline) => void
     readonly size: () => number
@@ -41,7 +42,7 @@ export class Deadlines extends Context.Service<
         }
       })
       yield* supervise(
-        { name: "deadlines", waits: { queue: "a request that waits", fibers: "the next deadline" }, restart: "always" },
+        { name: "deadlines", waits: { queue: "a new deadline", fibers: "the next deadline" }, restart: "always" },
         run
       )
 

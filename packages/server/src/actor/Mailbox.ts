@@ -1,6 +1,7 @@
 /**
- * A fiber's mailbox that is made outside of any fiber. Whoever waits at it is woken when the callback is over that has put
- * something in, by the process's own loop: `Effect.runSync` would make one that goes by the microtasks of the real one.
+ * Creates a fiber's mailbox from outside any fiber. The process's own event loop wakes the waiting fiber after the
+ * callback that enqueued a message returns. A queue created with `Effect.runSync` would use the real event loop's
+ * microtasks instead.
  */
 import { Effect, Queue, Scheduler } from "effect"
 import { afterCallback } from "../io/Turn.ts"
@@ -17,6 +18,6 @@ const scheduler = new Scheduler.MixedScheduler("async", (task) => {
 
 export const makeMailbox = <A>(): Queue.Queue<A> => {
   const made = Effect.runFork(Queue.unbounded<A>(), { scheduler }).pollUnsafe()
-  if (made?._tag !== "Success") throw new Error("a mailbox is made at once")
+  if (made?._tag !== "Success") throw new Error("Creating a mailbox must complete synchronously")
   return made.value
 }

@@ -1,9 +1,9 @@
 /**
- * What the codec thread can be asked for, and the doing of it: the same function runs in the thread and, where there are no
- * threads, in the caller's.
+ * The jobs that the codec thread accepts, and the function that runs them. Where threads are unavailable, the same
+ * function runs on the caller's thread.
  *
- * Jobs and results are plain data that a message can carry. What is broken in a client's bytes is a value of the result;
- * what is thrown (no memory left) is the thread's trouble and no word about the bytes.
+ * Jobs and results are plain data, so they can be posted between threads. Corrupt client data is reported in the
+ * result. An exception (out of memory) is a failure of the thread and says nothing about the data.
  */
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { acceptRecords, type StoredForm } from "@chronik-effect/core/record/Acceptance.ts"
@@ -17,7 +17,7 @@ export type CodecJob =
   | { readonly kind: "compress"; readonly codec: Codec; readonly bytes: Uint8Array; readonly level: number | undefined }
   | AcceptJob
 
-/** Look through a produced batch and bring it into the topic's form: `Acceptance.ts` of core. */
+/** A job that validates a produced batch and converts it to the topic's stored format. See `Acceptance.ts` in core. */
 export interface AcceptJob {
   readonly kind: "accept"
   readonly bytes: Uint8Array
@@ -26,19 +26,19 @@ export interface AcceptJob {
   readonly bytesMax: number
 }
 
-/** A fault as a message carries it: without its class. */
+/** A `CompressionFault` as plain data, which can be posted between threads. */
 export interface CodecFault {
   readonly kind: CompressionFault["kind"]
   readonly message: string
 }
 
 export interface CodecResult {
-  /** What came out. Of an accepted batch: only its header, when nothing else has changed. */
+  /** The output. For an accepted batch, this is only the header if nothing else changed. */
   readonly bytes?: Uint8Array
   readonly fault?: CodecFault
-  /** Why a batch was not accepted. */
+  /** The reason why a batch was rejected. */
   readonly refused?: Rejection & { readonly errorCode: ErrorCode }
-  /** How much was unfolded for it. */
+  /** The number of bytes that were decompressed for this job. */
   readonly unfoldedBytes?: number
 }
 

@@ -1,14 +1,14 @@
 /**
- * Decompression and compression off the event loop: one thread for all brokers of the process.
+ * The codec thread compresses and decompresses off the event loop. All brokers in the process share one thread.
  *
- * A batch of some KiB can unfold to a hundred MiB, and that in one turn of the loop would stop everybody. Whoever has such
- * work hands it over here; what is small is done faster where it stands (`Compression.ts`). Jobs are done one after the
- * other in the order of the calls, so the memory of one unfolded batch is all that is in use at a time. It is the caller's
- * part to have few jobs waiting: one a connection, one a cleaner.
+ * A batch of a few KiB can decompress to 100 MiB, which would stall every client if it ran on the event loop. Callers
+ * submit large jobs here; small jobs are faster inline (`Compression.ts`). Jobs run one at a time in submission order,
+ * so only one decompressed batch is in memory at a time. Callers must keep the queue short: one job per connection and
+ * one per cleaner.
  *
- * The thread starts with the first job, ends when it had none for a while, and never keeps the process alive. Where there
- * are no threads (`node --permission`) the work is done in the loop. A job that the thread dies of, or has no memory for, is
- * tried once more in a fresh one, and fails then.
+ * The thread starts with the first job, exits after an idle period, and never keeps the process alive. If threads are
+ * unavailable (`node --permission`), jobs run on the event loop. If a job crashes the thread or runs out of memory, it
+ * is retried once in a new thread and then fails.
  */
 import { Worker } from "node:worker_threads"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
@@ -19,7 +19,7 @@ import type { CodecAnswer } from "./CodecThreadMain.ts"
 import { codecThreadSource } from "./CodecThreadSource.ts"
 import { runtime } from "./Runtime.ts"
 
-/** The work could not be done: no memory, no thread. Says nothing about the bytes. */
+/** The job could not run, because memory ran out or the thread was lost. This says nothing about the input data. */
 export class CodecThreadFailed extends Data.TaggedError("CodecThreadFailed")<{ readonly reason: string }> {
   override get message() {
     return `the codec thread failed: ${this.reason}`
@@ -31,12 +31,15 @@ type Done = (result: CodecResult | CodecThreadFailed) => void
 interface Waiting {
   readonly job: CodecJob
   readonly done: Done
-  /** It had no memory for it once: a thread that has just started is the last attempt. */
+  /** Whether the job has already failed once. The retry in a new thread is the last attempt. */
   retried: boolean
 }
 
 const IDLE_MS_MAX = 30_000
-/** Handed over before the thread asks: it never waits for a turn of the loop, and little is copied ahead. */
+/**
+ * How much input is posted to the thread in advance: enough that it never waits for the event loop, without copying
+ * much ahead.
+ */
 const AHEAD_BYTES_MAX = 1024 * 1024
 
 export class CodecThread {
@@ -47,18 +50,19 @@ export class CodecThread {
   #underWayBytes = 0
   #idle: NodeJS.Timeout | undefined
 
-  /** `start` is an argument for tests. */
+  /** `start` is a parameter so that tests can replace it. */
   constructor(start: () => Worker = startWorker) {
     this.#start = start
   }
 
-  /** Jobs that are not done yet. */
+  /** The number of unfinished jobs. */
   get pending(): number {
     return this.#waiting.length + this.#underWay.length
   }
 
   /**
-   * Calls `done` once, later. The job's bytes are copied when its turn comes: until `done` they must stay unchanged.
+   * Calls `done` once, asynchronously. The job's bytes are copied only when the job is dispatched, so they must not
+   * change until `done` is called.
    * **Errors** `CodecThreadFailed`
    */
   submit(job: CodecJob, done: Done): void {
@@ -66,7 +70,7 @@ export class CodecThread {
     this.#handOver()
   }
 
-  /** Ends the thread; jobs that are under way fail. Another job starts another. */
+  /** Stops the thread, which fails the jobs in progress. The next job starts a new thread. */
   async close(): Promise<void> {
     const worker = this.#worker
     this.#lost(worker, "it was closed", true)
@@ -85,13 +89,13 @@ export class CodecThread {
       }
       this.#underWay.push(next)
       this.#underWayBytes += bytes.length
-      // Not `slice`: of a Buffer that is a view, and the caller's memory would move to the thread.
+      // Do not use `slice`: on a Buffer it returns a view, so the caller's memory would be transferred to the thread.
       const copy = new Uint8Array(bytes)
       worker.postMessage({ ...next.job, bytes: copy }, [copy.buffer])
     }
   }
 
-  /** The thread, kept from ending; undefined where there can be none. */
+  /** Returns the thread and keeps it from exiting. Returns undefined if threads are unavailable. */
   #ready(): Worker | undefined {
     clearTimeout(this.#idle)
     if (!runtime.hasThreads) return undefined
@@ -103,14 +107,14 @@ export class CodecThread {
     try {
       worker = this.#start()
     } catch {
-      // Forbidden by Node's permissions: the loop has to do it, as it does small work.
+      // Node's permission model forbids threads, so the job runs on the event loop, as small jobs do.
       return undefined
     }
     worker.on("message", (answer: CodecAnswer) => {
       if (this.#worker === worker) this.#answered(answer)
     })
     worker.on("error", (error) => this.#lost(worker, error instanceof Error ? error.message : String(error)))
-    worker.on("exit", (code) => this.#lost(worker, `it ended with code ${code}`))
+    worker.on("exit", (code) => this.#lost(worker, `it exited with code ${code}`))
     this.#worker = worker
     return worker
   }
@@ -122,10 +126,13 @@ export class CodecThread {
     this.#underWayBytes -= first.job.bytes.length
     this.#handOver()
     if (this.#underWay.length === 0) this.#rest()
-    first.done(result ?? new CodecThreadFailed({ reason: trouble ?? "it gave no answer" }))
+    first.done(result ?? new CodecThreadFailed({ reason: trouble ?? "it returned no result" }))
   }
 
-  /** What earlier jobs left behind may still be in memory, and goes with the thread: all that it had goes to another one. */
+  /**
+   * Moves all jobs in progress to a new thread. Terminating the old thread frees any memory left over from earlier
+   * jobs.
+   */
   #retry(first: Waiting): void {
     const worker = this.#worker!
     first.retried = true
@@ -136,7 +143,7 @@ export class CodecThread {
     void worker.terminate().then(() => this.#handOver())
   }
 
-  /** Nothing to do: the process may end, and after a while the thread does. */
+  /** Marks the thread as idle: the process may exit, and the thread exits after a while. */
   #rest(): void {
     this.#worker?.unref()
     this.#idle = setTimeout(() => void this.close(), IDLE_MS_MAX)
@@ -168,9 +175,9 @@ function doHere({ job, done }: Waiting): void {
 }
 
 function startWorker(): Worker {
-  // Nothing of the process's own settings: a debugger's port or a loader would be taken twice.
-  // Its heap is small, content lies outside of it. V8 reserves 128 MB and more for code unless told otherwise, and a process
-  // whose memory is capped dies of that.
+  // Inherit none of the process's options: a debugger port or a loader would be used twice. The heap is small because
+  // the data lives outside it. By default V8 reserves 128 MB or more for code, which crashes a process that has a
+  // memory limit.
   const resourceLimits = { codeRangeSizeMb: 16, maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 128 }
   return new Worker(codecThreadSource, { env: {}, execArgv: [], name: "codecs", resourceLimits })
 }
@@ -186,7 +193,7 @@ const run = (job: CodecJob): Effect.Effect<Uint8Array | CompressionFault, CodecT
     })
   })
 
-/** As `decompress` of `Compression.ts`, in the codec thread. `bytes` must stay unchanged until it completes. */
+/** Like `decompress` in `Compression.ts`, but runs in the codec thread. `bytes` must not change until it completes. */
 export const decompressAside = (
   codec: Codec,
   bytes: Uint8Array,
@@ -194,7 +201,7 @@ export const decompressAside = (
 ): Effect.Effect<Uint8Array | CompressionFault, CodecThreadFailed> =>
   run({ kind: "decompress", codec, bytes, bytesMax })
 
-/** As `compress` of `Compression.ts`, in the codec thread. `bytes` must stay unchanged until it completes. */
+/** Like `compress` in `Compression.ts`, but runs in the codec thread. `bytes` must not change until it completes. */
 export const compressAside = (
   codec: Codec,
   bytes: Uint8Array,

@@ -1,21 +1,21 @@
 /**
- * The program of the codec thread: takes one job after the other and answers each. `CodecThread.ts` is its other end.
+ * The entry point of the codec thread: runs jobs one at a time and posts each result back to `CodecThread.ts`.
  *
- * It knows codecs and nothing of the broker, so that the thread costs a few MB and starts in milliseconds.
+ * It imports only the codecs and none of the broker, so the thread uses a few MB and starts in milliseconds.
  */
 import { isMarkedAsUntransferable, parentPort } from "node:worker_threads"
 import { type CodecJob, type CodecResult, doCodecJob } from "./CodecJobs.ts"
 
 export interface CodecAnswer {
   readonly result: CodecResult | undefined
-  /** The job could not be done, which says nothing about its bytes. */
+  /** Why the job could not run. This says nothing about the input data. */
   readonly trouble: string | undefined
 }
 
 parentPort?.on("message", (job: CodecJob) => {
   const answer = answerOf(job)
   const memory = answer.result?.bytes?.buffer
-  // Small buffers share Node's pool, which must stay here: they are copied.
+  // Small buffers share Node's buffer pool, which must stay in this thread, so they are copied instead of transferred.
   const moves = memory instanceof ArrayBuffer && !isMarkedAsUntransferable(memory)
   parentPort?.postMessage(answer, moves ? [memory] : [])
 })

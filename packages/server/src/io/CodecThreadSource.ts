@@ -1,2 +1,5 @@
-/** Where the codec thread's program is. The build puts the program itself in the place of this module, as a `data:` URL. */
+/**
+ * The location of the codec thread's entry point. The build replaces this module with one that inlines the program as a
+ * `data:` URL.
+ */
 export const codecThreadSource: URL = new URL("./CodecThreadMain.ts", import.meta.url)

@@ -1,9 +1,9 @@
 /**
- * The codecs of record batches: the implementation of core's `Compressor` and `Decompressor` ports.
+ * The compression codecs for record batches. Implements the `Compressor` and `Decompressor` ports of core.
  *
- * gzip and zstd are Node's own; LZ4 and snappy are core's, because of their framing (see `Lz4.ts`, `Snappy.ts`). All are
- * synchronous and for little data: what may be large goes through `CodecThread.ts`. `bytesMax` bounds what a hostile batch
- * can make us allocate.
+ * gzip and zstd come from Node. LZ4 and snappy are implemented in core because of their framing (see `Lz4.ts`,
+ * `Snappy.ts`). All of them are synchronous and meant for small inputs; potentially large inputs go through
+ * `CodecThread.ts`. `bytesMax` limits how much memory a malicious batch can make the broker allocate.
  */
 import { constants, gunzipSync, gzipSync, zstdCompressSync, zstdDecompressSync } from "node:zlib"
 import { CompressionFault, type Compressor, type Decompressor } from "@chronik-effect/core/record/Compression.ts"
@@ -12,7 +12,7 @@ import { CODEC_NAMES, Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { snappyCompress, snappyDecompress } from "@chronik-effect/core/record/Snappy.ts"
 import { codeOf, reasonOf } from "./Thrown.ts"
 
-/** LZ4 and snappy have one level. */
+/** Compresses `bytes`. LZ4 and snappy have only one level. */
 export const compress: Compressor = (codec, bytes, level) => {
   switch (codec) {
     case Codec.NONE:
@@ -50,18 +50,20 @@ type NodeDecompress = (
   options: { readonly maxOutputLength: number; readonly chunkSize: number; readonly info: true }
 ) => unknown
 
-/** What Node's codecs answer with `info`, which its types leave out. */
+/** The result of Node's codecs with the `info` option, which Node's type declarations omit. */
 interface Inflated {
   readonly buffer: Uint8Array
   readonly engine: { readonly bytesWritten: number }
 }
 
-/** No more than this comes out of one byte: a header that announces more lies, and gets no memory for it. */
+/**
+ * The maximum output per input byte. A header that declares more is wrong, and no memory is allocated for the excess.
+ */
 const RATIO_MAX = { [Codec.GZIP]: 1032, [Codec.ZSTD]: 32_768 } as const
 const CHUNK_BYTES_MIN = 64
 const CHUNK_BYTES = 16 * 1024
 
-/** Node's codecs throw; what they throw is data of the client, so it becomes a value. */
+/** Runs one of Node's codecs. Its exceptions are caused by client data, so they are returned as values. */
 function guarded(
   codec: typeof Codec.GZIP | typeof Codec.ZSTD,
   nodeDecompress: NodeDecompress,
@@ -69,35 +71,42 @@ function guarded(
   bytesMax: number
 ): Uint8Array | CompressionFault {
   const announced = contentBytes(codec, bytes)
-  // Of gzip data that was cut short the last bytes say anything: only its content tells.
+  // The declared size of gzip data is not checked, because the last bytes of truncated gzip data are arbitrary.
   if (codec === Codec.ZSTD && announced > bytesMax) return tooLarge(codec, bytesMax)
-  // In one piece, when its size is known: else Node joins pieces, and the content is in memory twice.
+  // Decompress into one chunk if the size is known. Otherwise Node concatenates chunks, which holds the content in
+  // memory twice.
   const expected = announced < 0 ? CHUNK_BYTES : Math.min(announced, bytes.length * RATIO_MAX[codec], bytesMax) + 1
   try {
-    // Node refuses a limit of 0 bytes as an argument.
+    // Node does not accept a limit of 0 bytes.
     const options = { maxOutputLength: Math.max(1, bytesMax), chunkSize: Math.max(CHUNK_BYTES_MIN, expected) }
     const { buffer, engine } = nodeDecompress(bytes, { ...options, info: true }) as Inflated
     if (engine.bytesWritten !== bytes.length) {
-      return new CompressionFault("corrupt", `The ${CODEC_NAMES[codec]} data is broken: bytes follow its end.`)
+      return new CompressionFault("corrupt", `The ${CODEC_NAMES[codec]} data is corrupt: it has trailing bytes.`)
     }
     return buffer.length <= bytesMax ? buffer : tooLarge(codec, bytesMax)
   } catch (error) {
     if (codeOf(error) === "ERR_BUFFER_TOO_LARGE") return tooLarge(codec, bytesMax)
-    return new CompressionFault("corrupt", `The ${CODEC_NAMES[codec]} data is broken: ${reasonOf(error)}.`)
+    return new CompressionFault("corrupt", `The ${CODEC_NAMES[codec]} data is corrupt: ${reasonOf(error)}.`)
   }
 }
 
-/** How much the data says that it holds, at the price of a few bytes; -1 when it does not say. It may be broken and wrong. */
+/**
+ * Returns the uncompressed size that the data declares, or -1 if it declares none. Reads only a few bytes. Corrupt data
+ * may declare a wrong size.
+ */
 export function contentBytes(codec: Codec, bytes: Uint8Array): number {
   return codec === Codec.GZIP ? gzipContentBytes(bytes) : codec === Codec.ZSTD ? zstdContentBytes(bytes) : -1
 }
 
-/** What the last member of gzip data says about its size; wrong only in broken data. -1: too short for it. */
+/**
+ * Returns the size that the last gzip member declares, which is wrong only in corrupt data. Returns -1 if the data is
+ * too short.
+ */
 function gzipContentBytes(bytes: Uint8Array): number {
   return bytes.length < 18 ? -1 : littleEndian(bytes, bytes.length - 4, 4)
 }
 
-/** What the first zstd frame says about its size; -1 when it does not. */
+/** Returns the size that the first zstd frame declares, or -1 if it declares none. */
 function zstdContentBytes(bytes: Uint8Array): number {
   if (bytes.length < 18 || littleEndian(bytes, 0, 4) !== 0xfd2f_b528) return -1
   const descriptor = bytes[4]!
@@ -117,6 +126,6 @@ function littleEndian(bytes: Uint8Array, pos: number, count: number): number {
 function tooLarge(codec: Codec, bytesMax: number): CompressionFault {
   return new CompressionFault(
     "tooLarge",
-    `The ${CODEC_NAMES[codec]} data holds more than the allowed ${bytesMax} bytes.`
+    `The ${CODEC_NAMES[codec]} data decompresses to more than the allowed ${bytesMax} bytes.`
   )
 }

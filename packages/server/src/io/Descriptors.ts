@@ -1,18 +1,21 @@
 /**
- * How the descriptors of the process are shared out, so that idle connections never take those that writing needs.
+ * Divides the process's file descriptors, so that idle connections can never use up the descriptors that writes need.
  *
- * The write-ahead log, its spares, the lock, directories being synced and the runtime itself have a fixed share; up to a
- * quarter is for files of partitions; connections get the rest. Where the limit is not known, nothing is bounded here.
+ * The write-ahead log, its spare segments, the lock, directory syncs and the runtime get a fixed share. Partition files
+ * get up to a quarter, and connections get the rest. If the limit is unknown, no bounds apply.
  */
 
-/** More open files of partitions than this are of no use. */
+/** Keeping more partition files open than this has no benefit. */
 const SEGMENT_FILES_MAX = 512
-/** 25 of an idle process, 21 of the log, and what is open for a moment: snapshots, indexes, cleaned files. */
+/**
+ * The fixed share: 25 for an idle process, 21 for the WAL, and the rest for briefly open files (snapshots, indexes,
+ * cleaned files).
+ */
 const OWN = 80
 
 export interface DescriptorShares {
   readonly limit: number
-  /** Files of partitions that are kept open. */
+  /** The number of partition files that are kept open. */
   readonly segmentFiles: number
   readonly connections: number
 }

@@ -1,24 +1,28 @@
 /**
- * Writes to a plain TCP socket by its descriptor, past Node's stream: that makes a request object, a callback and a tick for each write,
- * though the kernel nearly always takes it at once.
+ * Writes directly to the file descriptor of a plain TCP socket. This bypasses Node's stream, which creates a request
+ * object, a callback and a tick for each write, even though the kernel almost always accepts the data immediately.
  *
- * Only while the stream has nothing waiting, so the order stays. What the kernel does not take goes the stream's way, which also meets
- * and reports every error. The descriptor is not part of Node's API, and Windows has none: then everything goes that way.
+ * To preserve order, a direct write happens only while the stream has nothing queued. Bytes that the kernel does not
+ * accept go through the stream, which also detects and reports every error. The descriptor is not part of Node's API
+ * and does not exist on Windows; without it, everything goes through the stream.
  */
 import { writeSync } from "node:fs"
 import type { Socket } from "node:net"
 
-/** -1 when it must not be written to now. Never kept: after a close the number is another file's. */
+/**
+ * Returns the socket's descriptor, or -1 if it must not be written to now. Never cache it: after a close, the number
+ * belongs to another file.
+ */
 export const idleDescriptor = (socket: Socket & { readonly _handle?: { readonly fd?: number } | null }): number =>
   socket.writable && socket.writableLength === 0 ? (socket._handle?.fd ?? -1) : -1
 
-/** Answers how many bytes were taken. */
+/** Returns the number of bytes written. */
 export const writeTo = (descriptor: number, bytes: Uint8Array, length = bytes.length): number => {
   if (descriptor < 0) return 0
   try {
     return writeSync(descriptor, bytes, 0, length)
   } catch {
-    // Full or broken: the stream waits for the one and reports the other.
+    // The socket is full or broken. The stream waits if it is full, and reports the error if it is broken.
     return 0
   }
 }

@@ -1,18 +1,20 @@
 /**
- * The part of a data directory's lock that lies in the directory: seen by whoever sees the files.
+ * A claim is the part of the data directory lock that is stored in the directory, so any process that can see the files
+ * can see it.
  *
  * ```
- * lock/<number>        who claims the directory: the highest number counts. { id, machine, pid, socket, beats }
- * lock/<id>.socket     where the claimant listens as long as it lives
+ * lock/<number>        a claim; the highest number wins: { id, machine, pid, socket, beats }
+ * lock/<id>.socket     the claimant listens here for as long as it runs
  * ```
- * A claim is made by linking a finished file to the next number, which succeeds for one process only. The one before must be
- * dead: its socket refuses. That proves it where one kernel sees the socket file, from whatever container, and there a start
- * waits for nothing. On a file system that other machines may have mounted, and where there are no sockets, the claimant
- * changes its file each second; a claim of another machine is dead when it did not change for ten. Nothing has to be cleared
- * by hand: what a crash leaves at any moment is a claim without a living claimant.
+ * A process claims the directory by hard-linking a complete file to the next number, which only one process can do. The
+ * previous claimant must be dead, meaning that its socket refuses connections. That is proof if a single kernel sees
+ * the socket file, from any container, so startup does not have to wait. If other hosts may have mounted the file
+ * system, or it does not support sockets, the claimant rewrites its file every second as a heartbeat. A claim from
+ * another host is dead once it has not changed for 10 s. No manual cleanup is needed: a crash at any point leaves only
+ * a claim with a dead claimant.
  *
- * `lost` must be asked before what was written is promised to anybody. A claimant that was stopped for long, or whose files were
- * removed, finds out there. It deliberately never takes a lost claim back.
+ * Call `lost` before acknowledging any write. That is how a claimant finds out that it lost the directory after a long
+ * pause, or that its lock files were removed. A lost claim is deliberately never reacquired.
  */
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -24,14 +26,17 @@ import { runtime } from "./Runtime.ts"
 import { codeOf, reasonOf } from "./Thrown.ts"
 
 export interface DirectoryClaim {
-  /** Why the directory is no longer this process's, or undefined. Cheap: looks at the disk now and then only. */
+  /**
+   * Returns why this process no longer owns the directory, or undefined if it still does. Cheap, because it checks the
+   * disk only periodically.
+   */
   readonly lost: () => string | undefined
 }
 
 export interface ClaimOptions {
-  /** Which machine this is; processes that see each other's sockets have the same. */
+  /** The host's identity. Processes that can see each other's sockets have the same value. */
   readonly machine?: string
-  /** Whether other machines may have the directory mounted. */
+  /** Whether other hosts may have mounted the directory. */
   readonly shared?: boolean
 }
 
@@ -39,15 +44,18 @@ const FOLDER = "lock"
 const BEAT_MS = 1_000
 const randomName = (bytes: number): string => Buffer.from(runtime.randomBytes(bytes)).toString("hex")
 
-/** Without a change for so long a claim of another machine is dead. */
+/** A claim from another host is dead after this long without a change. */
 const SILENT_MS = 10_000
-/** A proof of one's own claim counts for so long. With beats it is the beat's, else a look at the file. */
+/**
+ * How long a successful check of this process's claim stays valid. If the claim has heartbeats, each heartbeat is a
+ * check.
+ */
 const PROVED_MS = 100
 const PROVED_MS_BEATING = 3_000
-/** What fits into the address of a socket everywhere, with room for its end. */
+/** The longest path that fits into a socket address on every platform, leaving space for the terminator. */
 const SOCKET_PATH_BYTES_MAX = 100
 
-/** File systems that one kernel alone has mounted: ext, XFS, Btrfs, tmpfs, overlay, ZFS, F2FS, ramfs, bcachefs. */
+/** File systems that only one kernel can mount: ext, XFS, Btrfs, tmpfs, overlay, ZFS, F2FS, ramfs, bcachefs. */
 const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
   0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0x2fc12fc1, 0xf2f52010, 0x858458f6, 0xca451a4e
 ])
@@ -56,12 +64,12 @@ interface Claimant {
   readonly id: string
   readonly machine: string
   readonly pid: number
-  /** Name of its socket, or null where the file system has none. */
+  /** The name of the claimant's socket, or null if the file system does not support sockets. */
   readonly socket: string | null
   readonly beats: boolean
 }
 
-/** Answers who holds it when it is taken. */
+/** Claims the directory. If it is already claimed, returns the holder's pid. */
 export const claimDirectory: (
   directory: string,
   options?: ClaimOptions
@@ -83,7 +91,7 @@ export const claimDirectory: (
     while (true) {
       const { number, claimant } = yield* Effect.try({ try: () => newest(folder, shared), catch: failed })
       if (claimant !== undefined && !claimant.beats && shared && claimant.machine !== machine) {
-        const reason = `process ${claimant.pid} of another machine has it, or had it, where it cannot be asked. If that is gone, remove ${folder}`
+        const reason = `process ${claimant.pid} on another host holds or held the lock and cannot be reached. If that process ` + `has exited, remove ${folder}`
         return yield* new LockImpossible({ directory, reason })
       }
       if (claimant !== undefined && (yield* isAlive(folder, number, claimant, own, shared))) {
@@ -91,7 +99,8 @@ export const claimDirectory: (
       }
       const next = number + 1
       if (!(yield* Effect.try({ try: () => publish(folder, next, own), catch: failed }))) continue
-      // A claimant that woke up in the last moment has changed its file, or finds the new one.
+      // If the previous claimant resumed at the last moment, it has either updated its file by now or will see the new
+      // claim.
       if (claimant !== undefined && own.beats && claimant.machine !== machine) {
         if (yield* changes(folder, number, 2 * BEAT_MS)) {
           fs.rmSync(path.join(folder, String(next)), { force: true })
@@ -100,19 +109,23 @@ export const claimDirectory: (
       }
       sweep(folder, next, id)
       if (socket !== null && !fs.existsSync(path.join(folder, socket))) {
-        return yield* new LockImpossible({ directory, reason: "another process began at the same moment. Start again" })
+        return yield* new LockImpossible({ directory, reason: "another process started at the same time. Try again" })
       }
       return yield* hold(folder, next, own)
     }
   }
 )
 
-/** The name, or null where sockets cannot lie in the directory. Renamed once it listens: a socket that refuses is dead. */
+/**
+ * Returns the socket's name, or null if the directory does not support sockets. The socket gets its final name only
+ * once it is listening, because a socket that refuses connections counts as dead.
+ */
 const listenIn = (directory: string, folder: string, name: string) =>
   Effect.gen(function* () {
     const server = yield* Effect.acquireRelease(
       reaching(folder, `${name}.new`, (at) => listen(directory, at)).pipe(
-        // Shared folders of virtual machines and some network file systems have no sockets: the beats must do.
+        // Shared folders of virtual machines and some network file systems do not support sockets, so rely on
+        // heartbeats.
         Effect.catch(() => Effect.undefined)
       ),
       (held) =>
@@ -122,13 +135,16 @@ const listenIn = (directory: string, folder: string, name: string) =>
         )
     )
     if (server === undefined) return null
-    // Another user's process must be able to ask, too.
+    // Processes of other users must be able to connect too.
     fs.chmodSync(path.join(folder, `${name}.new`), 0o666)
     fs.renameSync(path.join(folder, `${name}.new`), path.join(folder, name))
     return name
   }).pipe(Effect.catchDefect((cause) => Effect.fail(new LockImpossible({ directory, reason: reasonOf(cause) }))))
 
-/** Sockets have short addresses: a deep directory is reached through a descriptor or a link. */
+/**
+ * Calls `use` with a short path to the socket. Socket addresses are limited in length, so a long path goes through a
+ * descriptor or a symlink.
+ */
 const reaching = <A, E>(
   folder: string,
   name: string,
@@ -163,15 +179,15 @@ const isAlive = Effect.fnUntraced(function* (
 ) {
   const { socket } = claimant
   if (socket !== null && (yield* reaching(folder, socket, ask)).alive) return true
-  // A dead socket is proof only where its owner's sockets can be seen.
+  // A refused connection proves that the claimant is dead only if its sockets are visible from this host.
   if (socket !== null && (!shared || claimant.machine === own.machine)) return false
   yield* Effect.logInfo(
-    `The data directory was last used by process ${claimant.pid} of another machine, or where it cannot be asked. Waiting up to ${SILENT_MS / 1000} s for a sign of life.`
+    `The data directory was last used by process ${claimant.pid}, which is on another host or cannot be ` + `reached. Waiting up to ${SILENT_MS / 1000} s for its heartbeat.`
   )
   return yield* changes(folder, number, SILENT_MS)
 })
 
-/** Whether the claim changes within that time. */
+/** Returns whether the claim file changes within `withinMs`. */
 const changes = Effect.fnUntraced(function* (folder: string, number: number, withinMs: number) {
   const before = textOf(folder, number)
   for (let waited = 0; waited < withinMs; waited += BEAT_MS / 2) {
@@ -198,14 +214,15 @@ const newest = (folder: string, shared: boolean): { readonly number: number; rea
   try {
     return { number, claimant: JSON.parse(text.split("\n")[0]!) as Claimant }
   } catch {
-    // It was whole when it was linked. A crash of the only machine has torn it; of another machine it may still be on its way.
+    // The file was complete when it was linked. On a local file system, a crash tore it. On a shared one, the content
+    // may still be arriving from another host.
     return shared ? { number, claimant: { id: "", machine: "", pid: 0, socket: null, beats: true } } : { number }
   }
 }
 
 const contentOf = (claimant: Claimant, beat: number): string => `${JSON.stringify(claimant)}\n${beat}\n`
 
-/** False when another process was quicker. */
+/** Publishes the claim. Returns false if another process got there first. */
 const publish = (folder: string, number: number, own: Claimant): boolean => {
   const draft = path.join(folder, `${own.id}.new`)
   fs.writeFileSync(draft, contentOf(own, 0))
@@ -220,7 +237,10 @@ const publish = (folder: string, number: number, own: Claimant): boolean => {
   }
 }
 
-/** What dead claimants have left. Who is about to claim loses its socket too, and finds this claim. */
+/**
+ * Removes the files of dead claimants. A process that is about to claim also loses its socket, and then finds this
+ * claim.
+ */
 const sweep = (folder: string, number: number, id: string): void => {
   for (const name of fs.readdirSync(folder)) {
     if (name !== String(number) && !name.startsWith(id)) fs.rmSync(path.join(folder, name), { force: true })
@@ -246,7 +266,7 @@ class Held {
   #lost: string | undefined
   #beat = 0
   #provedAt = performance.now()
-  /** A machine that slept may not have counted it. */
+  /** Wall-clock time of the last check. The monotonic clock may not advance while the host is suspended. */
   #provedWall = Date.now()
 
   constructor(folder: string, number: number, own: Claimant) {
@@ -276,13 +296,13 @@ class Held {
     try {
       const text = fs.readFileSync(this.#file, "utf8")
       if (!text.startsWith(`${JSON.stringify(this.#own)}\n`) || fs.existsSync(this.#next)) {
-        this.#lost = "another process has taken the data directory"
+        this.#lost = "another process has taken over the data directory"
         return
       }
       if (this.#own.beats) fs.writeFileSync(this.#file, contentOf(this.#own, ++this.#beat), { flag: "r+" })
     } catch (cause) {
       if (!this.#holdsWithoutDescriptor(cause)) {
-        this.#lost = `the lock ${this.#file} cannot be proven any more (${reasonOf(cause)})`
+        this.#lost = `the lock ${this.#file} can no longer be verified (${reasonOf(cause)})`
         return
       }
     }
@@ -290,7 +310,10 @@ class Held {
     this.#provedWall = Date.now()
   }
 
-  /** Running out of file descriptors does not lose the lock. A claim that needs no beats can be checked without one. */
+  /**
+   * Running out of file descriptors does not lose the lock: a claim without heartbeats can be checked without a
+   * descriptor.
+   */
   #holdsWithoutDescriptor(cause: unknown): boolean {
     if (this.#own.beats || (codeOf(cause) !== "EMFILE" && codeOf(cause) !== "ENFILE")) return false
     return this.#inode !== undefined && this.#inodeNow() === this.#inode && !fs.existsSync(this.#next)
@@ -303,7 +326,7 @@ class Held {
 
 const thisMachine = (): string => {
   try {
-    // Of the running kernel: the same in all of its containers, another one after each boot.
+    // The boot id identifies the running kernel. It is the same in all containers and changes on each boot.
     return fs.readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim()
   } catch {
     return os.hostname()

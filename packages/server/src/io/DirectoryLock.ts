@@ -1,14 +1,15 @@
 /**
- * One process a data directory, by a lock that dies with the process.
+ * The directory lock allows one process per data directory, and is released when the process dies.
  *
- * Two locks, taken one after the other. The first is a listening local socket whose name is made of the directory's device and
- * inode, so that two paths to one directory meet. On Linux it is an abstract socket, on Windows a pipe: both vanish with their
- * process, but are seen only from the same network namespace. Elsewhere it is a socket file in the temporary directory; a file
- * that nobody answers on is left over from a dead process and is taken over. Any user can bind an abstract name: if a user with
- * no claim to the directory has it, only the second lock is taken.
+ * It consists of two locks, acquired in sequence. The first is a listening local socket named after the directory's
+ * device and inode, so that different paths to the same directory conflict. On Linux it is an abstract socket and on
+ * Windows a pipe. Both disappear with their process, but are visible only within the same network namespace. On other
+ * platforms it is a socket file in the temporary directory; a file with no listener is left over from a dead process
+ * and is taken over. Any user can bind an abstract name, so if a user unrelated to the directory holds the name, only
+ * the second lock is acquired.
  *
- * The second lies in the directory itself (`DirectoryClaim`): whoever sees the files sees it, from other containers and, by its
- * heartbeat, from other machines.
+ * The second lock is stored in the directory itself (`DirectoryClaim`). It is visible from other containers and,
+ * through its heartbeat, from other hosts.
  */
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -24,28 +25,32 @@ export { LockImpossible }
 export class DirectoryLocked extends Data.TaggedError("DirectoryLocked")<{
   readonly directory: string
   readonly pid: number | undefined
-  /** It is not in this network namespace, so its pid may be that of another namespace too. */
+  /**
+   * Whether the holder is outside this network namespace, in which case its pid may belong to another namespace too.
+   */
   readonly elsewhere?: boolean
 }> {
   override get message() {
     const holder = this.pid === undefined ? "another process" : `process ${this.pid}`
-    const where = this.elsewhere === true ? " in another container or on another machine" : ""
-    return `The data directory ${this.directory} is in use by ${holder}${where}. Stop it, or give this node a directory of its own.`
+    const where = this.elsewhere === true ? " in another container or on another host" : ""
+    return `The data directory ${this.directory} is in use by ${holder}${where}. Stop that process, or give this node ` + "its own directory."
   }
 }
 
 const ATTEMPTS_MAX = 20
 const ATTEMPT_AGAIN_AFTER = "50 millis"
 
-/** `vanishes` with its process, or a `file` that a dead process leaves behind. */
+/**
+ * The lock's socket address. It either `vanishes` with its process, or is a `file` that a dead process leaves behind.
+ */
 export interface LockAddress {
   readonly kind: "vanishes" | "file"
   readonly name: string
 }
 
 /**
- * Exclusive until the scope closes or the process dies. The directory must exist. What it answers knows whether the lock is
- * still held: to be asked before anything written to the directory is promised.
+ * Locks an existing directory until the scope closes or the process dies. The result reports whether the lock is still
+ * held; check it before acknowledging anything written to the directory.
  */
 export const lockDirectory: (
   directory: string
@@ -53,13 +58,13 @@ export const lockDirectory: (
   directory: string
 ) {
   yield* lockAt(directory, yield* addressOf(directory))
-  // Sockets do not lie in directories there, and a pipe is seen by the whole machine.
+  // Windows has no socket files, and a pipe is visible to the whole host.
   if (process.platform === "win32") return { lost: () => undefined }
   const claim = yield* claimDirectory(directory)
   return "heldBy" in claim ? yield* new DirectoryLocked({ directory, pid: claim.heldBy, elsewhere: true }) : claim
 })
 
-/** The same at an address of the caller's choice. */
+/** Acquires the socket lock at the given address. */
 export const lockAt = (
   directory: string,
   address: LockAddress
@@ -82,7 +87,7 @@ const acquire = Effect.fnUntraced(function* (directory: string, address: LockAdd
     if (holder.alive) return yield* new DirectoryLocked({ directory, pid: holder.pid })
     if (address.kind === "file" && !(yield* clearStale(address.name))) yield* Effect.sleep(ATTEMPT_AGAIN_AFTER)
   }
-  const reason = `nobody answers at ${address.name}, nor can it be taken over; remove it by hand, with its .takeover`
+  const reason = `no process is listening on ${address.name}, but it cannot be taken over. Remove it and its .takeover ` + "directory manually"
   return yield* new LockImpossible({ directory, reason })
 })
 
@@ -102,8 +107,9 @@ const addressOf = (directory: string): Effect.Effect<LockAddress, LockImpossible
   })
 
 /**
- * Removes a socket file that nobody listens on. Only who made the takeover directory may, after asking again: else a file
- * that another process has just made anew could be removed under it. False when another process is at it.
+ * Removes a socket file that has no listener. Only the process that created the takeover directory may do so, and only
+ * after probing again. Otherwise it could remove a socket that another process has just created. Returns false if
+ * another process is taking over.
  */
 const clearStale = (name: string): Effect.Effect<boolean> =>
   Effect.acquireUseRelease(
@@ -117,7 +123,7 @@ const clearStale = (name: string): Effect.Effect<boolean> =>
     (mine) => Effect.sync(() => (mine ? fs.rmdirSync(`${name}.takeover`) : undefined))
   )
 
-/** False when the change failed for that one reason: another process was quicker. */
+/** Runs `change`. Returns false if it fails with `code`, which means that another process got there first. */
 const unless = (code: string, change: () => void): boolean => {
   try {
     change()

@@ -1,22 +1,23 @@
 /**
- * fsync of a directory, after which its names survive a power cut, on file systems that may not have it.
+ * Directory fsync, which makes the directory's entries survive a power loss. Tolerates file systems that do not support
+ * it.
  *
- * Windows cannot open a directory at all. SMB shares, the shared folders of virtual machines and some mounts into containers
- * open it and refuse the sync by one of the codes below: there is nothing to wait for and nothing that failed, so it counts
- * as done, and `directoryWithoutSync` remembers it for a warning. Every other error is one: a disk that is full or broken
- * is never excused here, nor is the sync of a file.
+ * Windows cannot open a directory at all. SMB shares, shared folders of virtual machines and some container mounts open
+ * it but reject the sync with one of the codes below. In that case there is nothing to wait for and nothing has failed,
+ * so the sync counts as done and `directoryWithoutSync` records the directory for a warning. All other errors are
+ * reported: a full or broken disk is never tolerated here, and neither is a failed file sync.
  */
 import * as fs from "node:fs"
 import { codeOf } from "./Thrown.ts"
 
-/** Windows journals the entries of its directories by itself. */
+/** Windows journals directory entries itself. */
 const directoriesSync = process.platform !== "win32"
 
 const NOT_OFFERED = new Set(["EINVAL", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EBADF"])
 
 let without: string | undefined
 
-/** The first directory that its file system did not sync; one is enough to warn of. */
+/** Returns the first directory whose file system did not support syncing. One is enough for the warning. */
 export const directoryWithoutSync = (): string | undefined => without
 
 const excused = (at: string, cause: unknown): boolean => {
@@ -25,7 +26,7 @@ const excused = (at: string, cause: unknown): boolean => {
   return true
 }
 
-/** On the caller's thread. */
+/** Syncs a directory on the calling thread. */
 export const syncDirectory = (at: string): void => {
   if (!directoriesSync) return
   const descriptor = fs.openSync(at, "r")
@@ -38,7 +39,7 @@ export const syncDirectory = (at: string): void => {
   }
 }
 
-/** In the thread pool; `done` is called with what failed, or null. */
+/** Syncs a directory in the thread pool, then calls `done` with the error or null. */
 export const syncDirectoryLater = (at: string, done: (cause: unknown) => void): void => {
   if (!directoriesSync) return setImmediate(done, null) as unknown as void
   fs.open(at, "r", (openCause, descriptor) => {

@@ -1,14 +1,15 @@
 /**
- * The port to the disk: files, directories, and the two things that belong to a commit (a monotonic clock and the native
- * CRC-32 of zlib). Everything in `storage/` does its I/O through this service, so that a simulated disk can lose, tear and
- * refuse what a real one may lose, tear and refuse.
+ * The disk port: files, directories, and two things that a commit needs (a monotonic clock and zlib's native CRC-32).
+ * Everything in `storage/` does its I/O through this service, so a simulated disk can lose, tear and reject writes as a
+ * real disk can.
  *
- * Operations are synchronous and throw `DiskError`, because a commit and a read of cached pages must not pay a trip through
- * the thread pool; only `datasync` and what is called `…Later` go there and answer by callback. It deliberately knows nothing of
- * segments, blocks or indexes, and never retries: a failed write or sync is the caller's defect to fence.
+ * Operations are synchronous and throw `DiskError`, because commits and reads of cached pages must not pay for a round
+ * trip through the thread pool. Only `datasync` and the `…Later` operations use the pool, and they complete by
+ * callback. The port deliberately knows nothing about segments, blocks or indexes, and never retries: after a failed
+ * write or sync, the caller must fence itself.
  *
- * Bytes belong to the caller; an implementation keeps no reference to them after the call (after the callback for
- * `readLater`).
+ * Buffers belong to the caller. An implementation keeps no reference to them after the call returns (for `readLater`,
+ * after the callback).
  */
 import { Context, Data, Effect } from "effect"
 
@@ -27,28 +28,34 @@ export type DiskOperation =
   | "makeDirectory"
   | "syncDirectory"
 
-/** What the operating system refused. `code` is its own word (`ENOSPC`, `EIO`, …), or `ESHORT` for a write cut short. */
+/** An error from the operating system. `code` is its error code (`ENOSPC`, `EIO`, …), or `ESHORT` for a short write. */
 export class DiskError extends Data.TaggedError("DiskError")<{
   readonly operation: DiskOperation
   readonly path: string
   readonly code: string
 }> {
   override get message() {
-    return `The disk refused to ${this.operation} ${this.path}: ${this.code}.`
+    return `The disk operation "${this.operation}" failed on ${this.path}: ${this.code}.`
   }
 }
 
-/** `create` makes or empties it, `write` opens what exists for reading and writing, `read` only for reading. */
+/**
+ * `create` creates or empties the file, `write` opens an existing file for reading and writing, and `read` opens it
+ * read-only.
+ */
 export type OpenMode = "create" | "write" | "read"
 
 export interface DiskFile {
   readonly path: string
-  /** Writes all of `bytes[start, start + length)` at `position`, or throws: less than all is an error, never a retry. */
+  /**
+   * Writes all of `bytes[start, start + length)` at `position`, or throws. A short write is an error and is never
+   * retried.
+   */
   readonly write: (bytes: Uint8Array, start: number, length: number, position: number) => void
   /**
-   * The same in the thread pool, for large writes that no client waits for: copying them into the page cache, and the kernel's
-   * braking when too much there is dirty, must not stop the event loop. `bytes` are the disk's until `done`, which is called
-   * exactly once, never before `writeLater` returned.
+   * Like `write`, but in the thread pool, for large writes that no client is waiting for. Neither the copy into the
+   * page cache nor the kernel's dirty-page throttling may block the event loop. The disk owns `bytes` until `done`,
+   * which is called exactly once and never before `writeLater` returns.
    */
   readonly writeLater: (
     bytes: Uint8Array,
@@ -57,9 +64,14 @@ export interface DiskFile {
     position: number,
     done: (error: DiskError | undefined) => void
   ) => void
-  /** Reads up to `length` bytes; answers how many there were (fewer only at the end of the file). */
+  /**
+   * Reads up to `length` bytes and returns the number read, which is less than `length` only at the end of the file.
+   */
   readonly read: (into: Uint8Array, at: number, length: number, position: number) => number
-  /** The same in the thread pool, for data that is probably not in the page cache. `into` is the disk's until `done`. */
+  /**
+   * Like `read`, but in the thread pool, for data that is probably not in the page cache. The disk owns `into` until
+   * `done`.
+   */
   readonly readLater: (
     into: Uint8Array,
     at: number,
@@ -67,15 +79,21 @@ export interface DiskFile {
     position: number,
     done: (error: DiskError | undefined, bytesRead: number) => void
   ) => void
-  /** Gives bytes to the descriptor of a socket, without a copy; answers how many it took. Where `Disk.sendsFiles`. */
+  /**
+   * Sends bytes to a socket descriptor without copying, and returns the number sent. Available if `Disk.sendsFiles` is
+   * true.
+   */
   readonly sendTo?: (socket: number, position: number, length: number) => number
-  /** Makes [position, position + length) zero bytes that occupy space, so that a later write there cannot run out of it. */
+  /**
+   * Fills [position, position + length) with zeros that occupy disk space, so that a later write there cannot run out
+   * of space.
+   */
   readonly allocate: (position: number, length: number) => void
-  /** The same in the thread pool, as `writeLater`: a file that grows may have to wait for the file system's journal. */
+  /** Like `allocate`, but in the thread pool, because growing a file may have to wait for the file system's journal. */
   readonly allocateLater: (position: number, length: number, done: (error: DiskError | undefined) => void) => void
-  /** fdatasync in the thread pool. `done` is called exactly once, never before `datasync` returned. */
+  /** Runs fdatasync in the thread pool. `done` is called exactly once and never before `datasync` returns. */
   readonly datasync: (done: (error: DiskError | undefined) => void) => void
-  /** fdatasync on the caller's thread: only at start and stop. */
+  /** Runs fdatasync on the calling thread. Use only at startup and shutdown. */
   readonly datasyncNow: () => void
   readonly truncate: (length: number) => void
   readonly size: () => number
@@ -93,33 +111,36 @@ export class Disk extends Context.Service<
   {
     readonly open: (path: string, mode: OpenMode) => DiskFile
     readonly exists: (path: string) => boolean
-    /** Names (not paths) in a directory, sorted; empty when there is no such directory. */
+    /** Returns the sorted names (not paths) in a directory. Returns an empty array if the directory does not exist. */
     readonly list: (path: string) => ReadonlyArray<string>
-    /** With all its parents; fine when it exists. Without `mode`, it is closed to users outside of the owner's group. */
+    /**
+     * Creates a directory and its parents, unless it exists. Without `mode`, users outside the owner's group have no
+     * access.
+     */
     readonly makeDirectory: (path: string, mode?: number) => void
     readonly rename: (from: string, to: string) => void
-    /** A file or an empty or full directory; fine when it does not exist. */
+    /** Removes a file, or a directory with its contents. Does nothing if the path does not exist. */
     readonly remove: (path: string) => void
-    /** The same in the thread pool: freeing the blocks of a large file takes tens of milliseconds. */
+    /** Like `remove`, but in the thread pool, because freeing the blocks of a large file takes tens of milliseconds. */
     readonly removeLater: (path: string, done: (error: DiskError | undefined) => void) => void
-    /** Creations, renames and removals in a directory survive a crash only after this. On the caller's thread. */
+    /** Makes the creations, renames and removals in a directory survive a crash. Runs on the calling thread. */
     readonly syncDirectory: (path: string) => void
     readonly syncDirectoryLater: (path: string, done: (error: DiskError | undefined) => void) => void
     readonly sendsFiles?: () => boolean
-    /** `a/b` with the platform's separator. */
+    /** Joins path parts with the platform's separator. */
     readonly join: (...parts: ReadonlyArray<string>) => string
-    /** Bytes of the file system that `path` lies on, and those that are free for us; undefined where nobody knows. */
+    /** Returns the total and usable bytes of the file system that contains `path`, or undefined if they are unknown. */
     readonly space: (path: string) => DiskSpace | undefined
-    /** The path from the root on, for people who do not stand where this process does. */
+    /** Returns the absolute path, for messages to users who have a different working directory. */
     readonly absolute: (path: string) => string
-    /** Monotonic microseconds: the stamps of commits. `performance.now() * 1000` on a real disk. */
+    /** Returns monotonic microseconds, used to timestamp commits. On a real disk this is `performance.now() * 1000`. */
     readonly nowMicros: () => number
-    /** zlib's CRC-32, native; `seed` is the CRC of what came before. */
+    /** Computes zlib's native CRC-32. `seed` is the CRC of the preceding bytes. */
     readonly crc32: (bytes: Uint8Array, seed?: number) => number
   }
 >()("chronik/Disk") {}
 
-/** Reads a small file whole. */
+/** Reads an entire small file. */
 export const readWhole = (disk: Disk["Service"], path: string): Uint8Array => {
   const file = disk.open(path, "read")
   try {
@@ -130,7 +151,10 @@ export const readWhole = (disk: Disk["Service"], path: string): Uint8Array => {
   }
 }
 
-/** Replaces a small file so that a crash leaves the old or the new one: write beside it, sync, rename, sync directory. */
+/**
+ * Replaces a small file so that a crash leaves either the old or the new version: write a temporary file, sync it,
+ * rename it, sync the directory.
+ */
 export const writeWhole = (disk: Disk["Service"], directory: string, name: string, bytes: Uint8Array): void => {
   const temporary = disk.join(directory, `${name}.tmp`)
   const file = disk.open(temporary, "create")
@@ -145,8 +169,8 @@ export const writeWhole = (disk: Disk["Service"], directory: string, name: strin
 }
 
 /**
- * `writeWhole` in the thread pool: the event loop goes on while the disk takes its time. Once begun it runs to its end, for no other
- * writer may meet the file beside.
+ * Like `writeWhole`, but in the thread pool, so a slow disk does not block the event loop. It is uninterruptible,
+ * because another writer must not find the temporary file still in use.
  */
 export const writeWholeLater = (
   disk: Disk["Service"],
@@ -170,7 +194,7 @@ export const writeWholeLater = (
   )
 }
 
-/** What the disk throws as a failure; anything else stays a defect. */
+/** Turns a thrown `DiskError` into a typed failure. Any other exception remains a defect. */
 export const attemptDisk = <A>(run: () => A): Effect.Effect<A, DiskError> =>
   Effect.suspend(() => {
     try {
@@ -180,7 +204,7 @@ export const attemptDisk = <A>(run: () => A): Effect.Effect<A, DiskError> =>
     }
   })
 
-/** An operation in the thread pool. Not interrupted: nobody may close a descriptor that is at work. */
+/** Wraps a thread pool operation. It is uninterruptible, because a descriptor must not be closed while it is in use. */
 export const diskCallback = (
   start: (done: (error: DiskError | undefined) => void) => void
 ): Effect.Effect<void, DiskError> =>

@@ -1,8 +1,9 @@
 /**
- * A disk in memory: for `--ephemeral` and for tests. Every sync succeeds at once and nothing survives the process.
+ * An in-memory disk, for `--ephemeral` and for tests. Every sync succeeds immediately, and nothing outlives the
+ * process.
  *
- * A file is a sparse table of 64 KiB pages, so that a preallocated log costs what was written to it. It deliberately
- * simulates no fault: `test/support/DiskFaulty.ts` does, on top of the same pages.
+ * A file is a sparse table of 64 KiB pages, so a preallocated log uses only as much memory as was written to it. This
+ * disk deliberately simulates no faults; `test/support/DiskFaulty.ts` does that on top of the same pages.
  */
 import { crc32 } from "node:zlib"
 import { Layer } from "effect"
@@ -10,7 +11,7 @@ import { Disk, DiskError, type DiskFile, type DiskOperation } from "./Disk.ts"
 
 const PAGE_BYTES = 64 * 1024
 
-/** Bytes of one file, shared by all that have it open. */
+/** The content of one file, shared by all of its open handles. */
 export class MemoryPages {
   size = 0
   #pages: Array<Uint8Array | undefined> = []
@@ -44,7 +45,7 @@ export class MemoryPages {
     return Math.max(0, end - position)
   }
 
-  /** Zeroes a range: whole pages are simply let go. */
+  /** Zeroes a range. Whole pages are simply dropped. */
   clear(position: number, length: number): void {
     for (let from = position; from < position + length; ) {
       const place = from % PAGE_BYTES
@@ -126,7 +127,7 @@ class MemoryFile implements DiskFile {
 
 const refused = (operation: DiskOperation, path: string, code: string) => new DiskError({ operation, path, code })
 
-/** A disk of its own; two layers share files only if they share this value. */
+/** Creates an independent disk. Two layers share files only if they share this value. */
 export const make = (): Disk["Service"] => {
   const files = new Map<string, MemoryPages>()
   const directories = new Set<string>()

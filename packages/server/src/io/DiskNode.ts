@@ -1,9 +1,9 @@
 /**
- * The real disk: `node:fs` behind the `Disk` port.
+ * The real disk: implements the `Disk` port with `node:fs`.
  *
- * Writes and reads of cached pages are plain system calls on the loop (80 µs a MiB); syncs and cold reads go to the thread
- * pool. A write that the kernel cuts short is continued until it is whole or the kernel says why not. It deliberately
- * caches nothing and retries nothing that failed.
+ * Writes, and reads of cached pages, are plain system calls on the event loop (80 µs per MiB). Syncs and cold reads run
+ * in the thread pool. A short write is continued until it is complete or the kernel returns an error. This module
+ * deliberately caches nothing and never retries a failed operation.
  */
 import * as fs from "node:fs"
 import * as path from "node:path"
@@ -29,7 +29,7 @@ const attempt = <A>(operation: DiskOperation, at: string, run: () => A): A => {
   }
 }
 
-/** The callbacks of a file are numbers and errors only: nothing here allocates on a successful write. */
+/** An open file. Its callbacks pass only numbers and errors, so a successful write allocates nothing. */
 class NodeDiskFile implements DiskFile {
   readonly path: string
   #descriptor: number
@@ -106,7 +106,8 @@ class NodeDiskFile implements DiskFile {
   }
 
   allocate(position: number, length: number): void {
-    // Written zeroes, not a hole and not fallocate: the first overwrite of an unwritten extent goes through the journal.
+    // Write real zeros instead of using a hole or fallocate, because the first overwrite of an unwritten extent goes
+    // through the journal.
     for (let done = 0; done < length; done += ZEROES.length) {
       this.#write("allocate", ZEROES, 0, Math.min(ZEROES.length, length - done), position + done)
     }
@@ -159,13 +160,16 @@ class NodeDiskFile implements DiskFile {
 
 const FLAGS: Record<OpenMode, string> = { create: "w+", write: "r+", read: "r" }
 
-/** Steps in which a large file is shortened before it is unlinked, so that no system call holds the file system's journal long. */
+/**
+ * A large file is truncated in steps of this size before it is unlinked, so that no system call holds the file system's
+ * journal for long.
+ */
 const UNLINK_STEP_BYTES = 128 * 1024 * 1024
 
-/** Calls `then` whether that worked or not: it is the unlinking that must. */
+/** Truncates a file step by step, then calls `then` even if that failed. Only the unlink has to succeed. */
 const shorten = (at: string, bytes: number, then: () => void): void => {
   if (bytes <= UNLINK_STEP_BYTES) return then()
-  // A cut inside of a page would zero its rest, which a socket may still have to send.
+  // Truncating within a page would zero the rest of that page, which a socket may still have to send.
   const left = (Math.ceil(bytes / UNLINK_STEP_BYTES) - 1) * UNLINK_STEP_BYTES
   fs.truncate(at, left, (cause) => (cause === null ? shorten(at, left, then) : then()))
 }
@@ -199,7 +203,7 @@ const disk = Disk.of({
       const { bsize, blocks, bavail } = fs.statfsSync(at)
       return { totalBytes: blocks * bsize, usableBytes: bavail * bsize }
     } catch {
-      // A file system that does not tell is no failure: the protocol has a word for "unknown".
+      // A file system that does not report its size is not an error: the protocol has a value for "unknown".
       return undefined
     }
   },

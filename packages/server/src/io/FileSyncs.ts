@@ -1,9 +1,10 @@
 /**
- * fdatasync of one open file, several at a time.
+ * Concurrent fdatasync calls on one open file.
  *
- * Linux reports a failed write-back once for each opening of a file. Of two syncs that run at once on one descriptor only one would hear
- * of it, and the other would call its lost bytes durable. So a sync that overlaps another one opens the file for itself, and waits for
- * its turn where it cannot. An error that an earlier sync has heard of is not told again: callers complete in the order of their calls.
+ * Linux reports a failed write-back once per open file description. If two syncs ran concurrently on one descriptor,
+ * only one would see the error, and the other would report lost bytes as durable. An overlapping sync therefore reopens
+ * the file, or queues if it cannot. An error that an earlier sync has seen is not reported again, so callers must
+ * process the results in call order.
  */
 import * as fs from "node:fs"
 
@@ -41,12 +42,12 @@ export class FileSyncs {
     })
   }
 
-  /** Not by its name, which may be another one by now. */
+  /** Reopens the file through its descriptor, because it may have been renamed. */
   #openAgain(): number | undefined {
     try {
       return fs.openSync(`/proc/self/fd/${this.#descriptor}`, "r")
     } catch {
-      // No descriptor is left, or there is no /proc.
+      // The process is out of descriptors, or /proc does not exist.
       return undefined
     }
   }

@@ -1,7 +1,7 @@
-/** What a small file holds that others may replace while the node runs. */
+/** Reads small files that may be replaced while the node is running. */
 import { existsSync, readFileSync, statSync } from "node:fs"
 
-/** Each reads the file again where it has changed since the last call, and throws what Node throws. */
+/** Both return a function that rereads the file if it has changed since the last call. Node's errors are passed on. */
 export const textOfFile = (path: string | URL): (() => string) => watched(path, () => readFileSync(path, "utf8"))
 export const bytesOfFile = (path: string | URL): (() => Buffer) => watched(path, () => readFileSync(path))
 
@@ -17,7 +17,7 @@ const watched = <A>(path: string | URL, read: () => A): (() => A) => {
 
 const SMALL_BYTES_MAX = 4 * 1024 * 1024
 
-/** False also if the path cannot be reached. */
+/** Returns whether the path is a small regular file. Returns false if the path is not accessible. */
 export const isSmallFile = (path: string): boolean => {
   const stats = existsSync(path) ? statSync(path) : undefined
   return stats?.isFile() === true && stats.size <= SMALL_BYTES_MAX

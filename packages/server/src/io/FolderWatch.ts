@@ -1,9 +1,9 @@
-/** Calls back when something changes in a folder. */
+/** Watches a folder and calls back when something in it changes. */
 import { watch } from "node:fs"
 import { Effect, type Scope } from "effect"
 import { reasonOf } from "./Thrown.ts"
 
-/** `failed`: why there will be no calls, or none any more. */
+/** Watches `path`. `failed` receives the reason if watching cannot start or has stopped. */
 export const watchFolder = (
   path: string,
   changed: () => void,
@@ -13,7 +13,7 @@ export const watchFolder = (
     Effect.acquireRelease(
       Effect.sync(() => {
         try {
-          // No reason for the process to live on.
+          // The watcher must not keep the process alive.
           const watcher = watch(path, { persistent: false }, changed)
           watcher.on("error", (error) => failed(reasonOf(error)))
           return watcher

@@ -1,10 +1,12 @@
 /**
- * What the operating system says about this machine's addresses, and what it lets this process have.
+ * Information from the operating system: the host's addresses, and this process's resource limits and usage.
  */
 import { readdirSync, readFileSync } from "node:fs"
 import { hostname, networkInterfaces, totalmem } from "node:os"
 
-/** An address of this machine that others can reach: its first outward IPv4 address, else its name. */
+/**
+ * Returns an address at which other hosts can reach this one: the first external IPv4 address, or else the hostname.
+ */
 export const routableAddress = (): string => {
   for (const addresses of Object.values(networkInterfaces())) {
     for (const address of addresses ?? []) if (address.family === "IPv4" && !address.internal) return address.address
@@ -12,7 +14,7 @@ export const routableAddress = (): string => {
   return hostname()
 }
 
-/** Memory that this process may count on for the page cache too: the machine's, or what its container may have. */
+/** Returns the memory available to this process, including page cache: the host's total, or the container's limit. */
 export const memoryBytes = (): number => {
   const limit = process.constrainedMemory()
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem()
@@ -21,12 +23,12 @@ export const memoryBytes = (): number => {
 export interface ProcessUse {
   readonly residentBytes: number
   readonly heapBytes: number
-  /** Buffers and what else lies outside of the heap. */
+  /** Buffers and other memory outside the heap. */
   readonly externalBytes: number
   readonly cpuSeconds: number
-  /** Since 1970. */
+  /** The process start time, in seconds since the Unix epoch. */
   readonly startedSeconds: number
-  /** Undefined where the system does not tell. */
+  /** Undefined if the operating system does not report it. */
   readonly openFiles: number | undefined
 }
 
@@ -47,19 +49,19 @@ const openFiles = (): number | undefined => {
   try {
     return readdirSync("/proc/self/fd").length
   } catch {
-    // Other systems have no such folder.
+    // Only Linux has this folder.
     return undefined
   }
 }
 
-/** Files and sockets that this process may have open at once; undefined where the system does not tell at no cost. */
+/** Returns this process's limit on open files and sockets, or undefined if there is no cheap way to get it. */
 export const openFilesMax = (): number | undefined => {
   if (process.platform !== "linux") return undefined
   try {
     const soft = Number(/^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))?.[1])
     return Number.isNaN(soft) ? undefined : soft
   } catch {
-    // A container may hide it: then nothing is known, as elsewhere.
+    // A container may hide this file. The limit is then unknown, as on other platforms.
     return undefined
   }
 }

@@ -1,13 +1,13 @@
 /**
- * A port that speaks HTTP, for the few who look into a node.
+ * The HTTP port, for the few clients that inspect a node.
  *
- * Binding it costs a start next to nothing: Node's HTTP module, and whoever serves the port, are loaded when the first
- * connection comes. Everything that a peer can make grow has a bound: connections, headers, a body, and what waits for a peer that
- * does not read.
+ * Binding it adds almost nothing to startup time, because Node's HTTP module and the request handler are loaded on the
+ * first connection. Everything that a client can grow is bounded: connections, headers, the request body, and output
+ * buffered for a client that does not read.
  *
- * With `tls` it speaks both: who begins a TLS handshake gets one, who does not is answered as he asks.
+ * With `tls`, the port serves both HTTPS and plain HTTP, depending on whether the client starts a TLS handshake.
  *
- * Deliberately absent: routes, who may ask.
+ * Routing and authorization are deliberately left to the handler.
  */
 import type { IncomingMessage, Server, ServerResponse } from "node:http"
 import * as net from "node:net"
@@ -16,27 +16,27 @@ import { bind, type ListenError, type ListenOptions } from "./Net.ts"
 import { reasonOf } from "./Thrown.ts"
 import type { TlsServer } from "./TlsServer.ts"
 
-/** A request and the way to answer it. */
+/** A request, with the functions that write its response. */
 export interface HttpExchange {
   readonly method: string
-  /** As it was asked for: path and query. */
+  /** The path and query, as requested. */
   readonly url: string
-  /** By lower-case name. */
+  /** The request headers, by lowercase name. */
   readonly headers: Readonly<Record<string, string | ReadonlyArray<string> | undefined>>
-  /** Taken once. */
+  /** The request body. It can be read only once. */
   readonly body: Effect.Effect<string, BodyRefused>
-  /** The status has left: it cannot be changed any more. */
+  /** Whether the status has been sent and can no longer be changed. */
   readonly hasBegun: () => boolean
   readonly begin: (status: number, headers: Readonly<Record<string, string>>) => void
   /**
-   * For an answer that may be silent for long: whenever nothing was written for a while, it is begun or gets a `beat`, so that neither side
-   * nor a proxy between them takes the other for dead.
+   * Keeps a long-idle response alive. Whenever nothing has been written for a while, it sends the headers or a `beat`,
+   * so that neither end nor a proxy considers the connection dead.
    */
   readonly keepAlive: (status: number, headers: Readonly<Record<string, string>>, beat: string) => void
-  /** Completes when there is room for more. A peer that does not read for `UNREAD_MS_MAX` is cut off. */
+  /** Completes when more can be written. A client that does not read for `UNREAD_MS_MAX` is disconnected. */
   readonly write: (text: string | Uint8Array) => Effect.Effect<void>
   readonly end: (text?: string | Uint8Array) => void
-  /** Called once when the exchange is over, whoever ended it. */
+  /** Registers a callback that runs once when the exchange ends, whichever side ended it. */
   readonly onClosed: (callback: () => void) => void
 }
 
@@ -52,7 +52,10 @@ export interface HttpPort {
   readonly address: string
 }
 
-/** Loaded with the first connection; what it throws is told to `report`, and the connection ends. */
+/**
+ * Loads the request handler on the first connection. If it throws, the error goes to `report` and the connection is
+ * closed.
+ */
 export type LoadExchanges = () => Promise<(exchange: HttpExchange) => void>
 
 export const CONNECTIONS_MAX = 64
@@ -61,14 +64,16 @@ const HEADER_BYTES_MAX = 16 * 1024
 const HEADERS_MS_MAX = 10_000
 const REQUEST_MS_MAX = 30_000
 const KEEP_ALIVE_MS = 5_000
-/** How long a peer may leave what it asked for unread. */
+/** How long a client may leave a response unread. */
 export const UNREAD_MS_MAX = 10_000
 
-/** An answer that is silent for so long is begun, so that whoever asked knows that it was accepted. */
+/**
+ * The headers of a response are sent after this much idle time, so that the client knows that its request was accepted.
+ */
 const BEGIN_MS = 200
 const BEAT_MS = 15_000
 
-/** Binds the port. The end of the scope closes it and every connection. */
+/** Binds the port. Closing the scope closes the port and all its connections. */
 export const listenHttp = (
   { tls, ...options }: ListenOptions & { readonly tls?: TlsServer | undefined },
   load: LoadExchanges,
@@ -96,7 +101,7 @@ export const listenHttp = (
         },
         (error: unknown) => {
           http = undefined
-          report(`The admin port cannot answer: ${reasonOf(error)}`)
+          report(`The admin port cannot serve requests: ${reasonOf(error)}`)
           socket.destroy()
         }
       )
@@ -116,18 +121,24 @@ export const listenHttp = (
 
 interface Connection {
   readonly socket: net.Socket
-  /** Closes the connection unless a request comes first. It also covers the TLS handshake. */
+  /** Closes the connection unless a request arrives first. It also covers the TLS handshake. */
   readonly deadline: NodeJS.Timeout
-  /** To the latest request. */
+  /** The response to the latest request. */
   response: ServerResponse | undefined
 }
 
-/** Over the limit, the oldest connection with no request in progress is closed, so silent connections cannot block probes. */
+/**
+ * The open connections. Above the limit, the oldest one with no request in progress is closed, so idle connections
+ * cannot block health probes.
+ */
 class Connections {
   readonly #all = new Set<Connection>()
   readonly #byHttpSocket = new WeakMap<net.Socket, Connection>()
 
-  /** Returns a function to call with the socket on which HTTP is spoken: with TLS that is another object. */
+  /**
+   * Adds a connection. Call the returned function with the socket that carries HTTP, which is a different object with
+   * TLS.
+   */
   add(socket: net.Socket): (httpSocket: net.Socket) => void {
     const deadline = setTimeout(() => socket.destroy(), HEADERS_MS_MAX).unref()
     const connection: Connection = { socket, deadline, response: undefined }
@@ -158,7 +169,7 @@ class Connections {
 
 const TLS_HANDSHAKE = 0x16
 
-/** Looks at the first byte and leaves it there. */
+/** Peeks at the first byte to detect a TLS handshake. */
 const whenAsked = (socket: net.Socket, begin: (isTls: boolean) => void): void => {
   const look = () => {
     const first = socket.read() as Uint8Array | null
@@ -185,7 +196,7 @@ async function makeServer(load: LoadExchanges, connections: Connections): Promis
       take(exchangeOf(request, response))
     }
   )
-  // It never listens itself, but from this event on it ends connections that are too slow.
+  // This server never listens itself, but the event makes it enforce its timeouts on slow connections.
   server.emit("listening")
   return server
 }
@@ -236,7 +247,7 @@ const bodyOf = (request: IncomingMessage): Effect.Effect<string, BodyRefused> =>
     })
     request.on("end", () => {
       if (bytes <= BODY_BYTES_MAX) return resume(Effect.succeed(Buffer.concat(chunks).toString("utf8")))
-      const message = `The request has ${bytes} bytes, and ${BODY_BYTES_MAX} is the limit.`
+      const message = `The request body has ${bytes} bytes, but the limit is ${BODY_BYTES_MAX}.`
       resume(Effect.fail(new BodyRefused({ status: 413, message })))
     })
     request.on("error", (error) => resume(Effect.fail(new BodyRefused({ status: 400, message: error.message }))))

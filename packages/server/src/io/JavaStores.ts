@@ -1,15 +1,18 @@
-/** Reads JKS and PKCS12 stores into PEM. The libraries are large, so this module is loaded only by a node that uses TLS. */
+/** Converts JKS and PKCS12 stores to PEM. The libraries are large, so only a node that uses TLS loads this module. */
 import type { StoreFormat } from "@chronik-effect/core/config/KeyStores.ts"
 import jks from "jks-js"
 import forge from "node-forge"
 import { pemOf } from "./Pem.ts"
 
 export interface JavaStore {
-  /** The first private key, decrypted; undefined if the store has none. */
+  /** Returns the first private key, decrypted, or undefined if the store has none. */
   readonly key: (password: string) => string | undefined
   /** All certificates. */
   readonly certificates: string
-  /** What Java trusts if this is a trust store: trusted entries and each key's own certificate, but not the chain of a key. */
+  /**
+   * The certificates that Java trusts if this is a trust store: trusted entries and each key's own certificate, but not
+   * the rest of a key's chain.
+   */
   readonly trusted: string
 }
 
@@ -49,7 +52,8 @@ const openPkcs12 = (bytes: Buffer, password: string): forge.pkcs12.Pkcs12Pfx => 
   } catch (error) {
     const utf8 = forge.util.encodeUtf8(password)
     if (utf8 === password || /MAC/.test(String(error))) throw error
-    // The MAC, which has just been verified, takes the password as UTF-16. AES takes it as UTF-8, which the library does not know.
+    // The MAC, which has just been verified, uses the password in UTF-16. AES uses it in UTF-8, which the library does
+    // not handle.
     const whole = parsed()
     return forge.pkcs12.pkcs12FromAsn1({ ...whole, value: whole.value.slice(0, 2) }, utf8)
   }
@@ -72,6 +76,6 @@ const readPkcs12 = (bytes: Buffer, password: string): JavaStore => {
   }
 }
 
-/** Throws if the password is wrong or the store is damaged. */
+/** Reads a store. Throws if the password is wrong or the store is corrupt. */
 export const readJavaStore = (format: Exclude<StoreFormat, "PEM">, bytes: Buffer, password: string): JavaStore =>
   format === "JKS" ? readJks(bytes, password) : readPkcs12(bytes, password)

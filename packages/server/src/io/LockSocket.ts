@@ -1,14 +1,15 @@
 /**
- * A listening local socket as proof that a process lives: it stops to listen with its process, however that ends.
+ * A listening local socket that proves that a process is alive. It stops listening when the process exits, however that
+ * happens.
  *
- * Who connects is told the holder's pid. Only "refused" and "no such file" mean that nobody lives: a holder that does not
- * answer in time has a busy loop or is stopped, and may go on.
+ * The holder sends its pid to every client that connects. Only "connection refused" and "no such file" mean that the
+ * holder is dead. A holder that does not respond in time has a busy event loop or is suspended, and may resume.
  */
 import * as net from "node:net"
 import { Data, Effect } from "effect"
 import { codeOf, reasonOf } from "./Thrown.ts"
 
-/** The lock itself could not be made: neither held nor free can be said. */
+/** The lock could not be created, so it is unknown whether the directory is in use. */
 export class LockImpossible extends Data.TaggedError("LockImpossible")<{
   readonly directory: string
   readonly reason: string
@@ -20,11 +21,11 @@ export class LockImpossible extends Data.TaggedError("LockImpossible")<{
 
 const ANSWER_WITHIN_MS = 500
 
-/** undefined when the name is taken. */
+/** Listens on `name`. Returns undefined if the name is in use. */
 export const listen = (directory: string, name: string): Effect.Effect<net.Server | undefined, LockImpossible> =>
   Effect.callback((resume) => {
     const server = net.createServer((socket) => {
-      // Whoever asks may hang up at any time; the answer is a courtesy.
+      // The client may disconnect at any time. The response is only informational.
       socket.on("error", () => socket.destroy())
       socket.end(`${process.pid}\n`)
     })
@@ -48,7 +49,10 @@ export interface Holder {
   readonly pid: number | undefined
 }
 
-/** Dead is only who refuses the connection or is gone: a holder that does not answer in time has a busy loop. */
+/**
+ * Probes the lock's holder. It is dead only if the connection is refused or the socket is missing; a timeout means that
+ * it is busy.
+ */
 export const ask = (name: string): Effect.Effect<Holder> =>
   Effect.callback<Holder>((resume) => {
     const socket = net.connect(name)

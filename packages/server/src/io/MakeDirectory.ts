@@ -1,9 +1,9 @@
 /**
- * A directory and those above it. Other users get no access to the directory itself: it holds records and credentials. The group
- * keeps what the umask allows, for backup agents and volumes that are shared by group id.
+ * Creates a directory and its parents. Other users get no access to the directory itself, because it holds records and
+ * credentials. The group keeps what the umask allows, for backup agents and for volumes that are shared by group id.
  *
- * Not Node's `recursive`: where the file system refuses a name although the directory above it is there (`/proc/x`), that one
- * tries for ever.
+ * Node's `recursive` option is not used, because it loops forever if the file system rejects a name whose parent exists
+ * (`/proc/x`).
  */
 import * as fs from "node:fs"
 import { dirname } from "node:path"

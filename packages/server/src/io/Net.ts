@@ -1,15 +1,15 @@
 /**
- * TCP for the Kafka listener: bind, accept, and sockets that read into memory of ours.
+ * TCP for the Kafka listener: binds ports, accepts connections, and reads into memory that the caller provides.
  *
- * Node lets a *client* socket read into a given buffer (`onread`), a server's accepted socket not. So the accepted handle is
- * moved into a socket of our own making that has `onread`. That takes three fields which are not part of Node's API; they
- * are looked for at each accept, and where they are missing (or `receive: "data"` asks for it) the socket's ordinary 'data'
- * events are copied to the same place. Both ways look the same from outside: `target` says where the next bytes go,
- * `onRead` that they are there.
+ * Node lets a *client* socket read into a given buffer (`onread`), but not an accepted socket. The accepted handle is
+ * therefore moved into a new socket that has `onread`. This needs three fields that are not part of Node's API, so they
+ * are checked on each accept. If they are missing (or with `receive: "data"`), the socket's ordinary 'data' events are
+ * copied into the same buffer. Both modes have the same interface: `target` returns where the next bytes go, and
+ * `onRead` reports that they have arrived.
  *
- * Deliberately absent: framing, buffering of output, timers, TLS.
+ * Framing, output buffering, timers and TLS are deliberately left to other modules.
  *
- * **Ownership** memory returned by `target` is written to until `onClose` or until the next call of `target`.
+ * **Ownership** The socket writes to the memory returned by `target` until `onClose` or the next call of `target`.
  */
 import * as net from "node:net"
 import { Context, Data, Effect, type Scope } from "effect"
@@ -18,50 +18,58 @@ import { portHolder } from "./PortHolder.ts"
 
 export interface ListenOptions {
   readonly host: string
-  /** 0: any free port. */
+  /** The port to bind, or 0 for any free port. */
   readonly port: number
-  /** How accepted sockets read; `data` is the fallback and forced by tests. */
+  /** How accepted sockets read. `data` is the fallback, which tests can force. */
   readonly receive?: "onread" | "data"
-  /** Connections that the kernel accepts before we do. */
+  /** The number of connections that the kernel queues until they are accepted. */
   readonly backlog?: number
 }
 
-/** What a socket tells its owner. None of these may throw. */
+/** Callbacks from a socket to its owner. None of them may throw. */
 export interface SocketEvents {
   readonly target: () => Uint8Array
-  /** False stops the reading until `resumeReading`. */
+  /** Return false to pause reading until `resumeReading`. */
   readonly onRead: (count: number) => boolean
   readonly onEnd: () => void
   readonly onClose: () => void
 }
 
-/** What a socket with TLS tells besides. */
+/** The additional callbacks of a TLS socket. */
 export interface FeedEvents extends SocketEvents {
-  /** The handshake is over: from now on there are bytes. */
+  /** Called when the handshake has completed. Data follows. */
   readonly onSecured?: (peer: { readonly subject: string | undefined }) => void
-  /** There will be none. `reason`: a sentence fragment; empty where there is nothing to say. */
+  /** Called when the handshake has failed. `reason` is a sentence fragment, or empty if there is nothing to report. */
   readonly onInsecure?: (reason: string) => void
 }
 
 export interface NetSocket {
-  /** Node's socket, for TLS around it. Instead of `start`; afterwards only `destroy` may be called here. */
+  /**
+   * Returns Node's socket so that TLS can wrap it. Call it instead of `start`; afterwards, only `destroy` may be
+   * called.
+   */
   readonly detach: () => net.Socket
   readonly remoteAddress: string
   readonly remotePort: number
-  /** Bytes written but not yet taken by the kernel. */
+  /** Bytes written but not yet accepted by the kernel. */
   readonly unsentBytes: number
-  /** For a write in this moment, past the socket (`DirectWrite`); -1 or absent: there can be none. */
+  /**
+   * The descriptor for an immediate write that bypasses the stream (`DirectWrite`). -1 or absent if such a write is not
+   * possible now.
+   */
   readonly descriptor?: number
-  /** Begins to read. Called once. */
+  /** Starts reading. Call it once. */
   readonly start: (events: FeedEvents) => void
   readonly write: (bytes: Uint8Array) => void
-  /** All in one call to the kernel where it can be. */
+  /** Writes all chunks, in one system call if possible. */
   readonly writeAll: (chunks: ReadonlyArray<Uint8Array>) => void
-  /** Called once when all that was written so far has been taken by the kernel. Not called when the socket dies first. */
+  /**
+   * Calls back once the kernel has accepted everything written so far. Does not call back if the socket fails first.
+   */
   readonly whenSent: (callback: () => void) => void
   readonly pauseReading: () => void
   readonly resumeReading: () => void
-  /** Tells the peer that no more comes, after what was written. */
+  /** Half-closes the connection after the data already written. */
   readonly endWriting: () => void
   readonly destroy: () => void
 }
@@ -69,13 +77,16 @@ export interface NetSocket {
 export interface Listening {
   readonly host: string
   readonly port: number
-  /** Hands out connections, first those that came since the port was bound. Called once. `onFailure`: one that failed. */
+  /**
+   * Delivers connections, starting with those that arrived since the port was bound. Call it once. `onFailure` reports
+   * a failed accept.
+   */
   readonly accept: (onSocket: (socket: NetSocket) => void, onFailure: (message: string) => void) => void
-  /** Connections are refused from now on; those that exist stay. */
+  /** Refuses new connections. Existing connections stay open. */
   readonly stopAccepting: () => void
 }
 
-/** The port could not be bound; `message` says what to do. */
+/** The port could not be bound. `message` says what to do. */
 export class ListenError extends Data.TaggedError("ListenError")<{
   readonly code: string
   readonly host: string
@@ -88,7 +99,10 @@ const BACKLOG = 1024
 
 export type Listen = (options: ListenOptions) => Effect.Effect<Listening, ListenError, Scope.Scope>
 
-/** Binds at once. The scope's end closes the port, never the connections: they belong to whoever took them. */
+/**
+ * Binds the port immediately. Closing the scope closes the port but not the connections, which belong to the caller of
+ * `accept`.
+ */
 export const listen: Listen = (options) => Effect.flatMap(Ports, (bindPort) => bindPort(options))
 
 const bindHere: Listen = (options) =>
@@ -98,7 +112,7 @@ const bindHere: Listen = (options) =>
     return Effect.map(bind(server, options, listening.failed), (port) => ({ ...listening.port, port }))
   })
 
-/** Binds the server and says to which port; `onError`: what fails afterwards. It is closed with the scope. */
+/** Binds the server and returns its port. Later errors go to `onError`. The server is closed with the scope. */
 export const bind = (
   server: net.Server,
   options: ListenOptions,
@@ -120,14 +134,15 @@ export const bind = (
     () => Effect.sync(() => server.close())
   )
 
-/** Where ports are: this machine's, unless a simulated network is put in their place. */
+/** The function that binds ports. It uses this host's ports, unless a simulated network replaces it. */
 export const Ports: Context.Reference<Listen> = Context.Reference("chronik/io/Ports", { defaultValue: () => bindHere })
 
 const IPV4 = /^\d{1,3}(\.\d{1,3}){3}$/
 
 /**
- * A bound handle for an address that needs no resolver: loading Node's and what it asks of the address costs 5 ms of a start.
- * The function is not part of Node's API. Where it is missing, or says no, `listen` does it all, and finds the words for why.
+ * Returns a bound handle for an address that needs no resolver, because loading Node's resolver and its address checks
+ * adds 5 ms to startup. `_createServerHandle` is not part of Node's API. If it is missing or fails, `listen` does the
+ * work and reports the error.
  */
 function boundHandle({ host, port }: ListenOptions): object | undefined {
   if (!IPV4.test(host) || !("_createServerHandle" in net) || typeof net._createServerHandle !== "function")
@@ -141,7 +156,7 @@ function gate(server: net.Server, options: ListenOptions) {
   let onSocket = (socket: NetSocket): void => {
     early.push(socket)
   }
-  // A failed accept (no descriptors left) concerns the peer that asked; the port stays open.
+  // A failed accept (out of descriptors) affects only that client. The port stays open.
   let onFailure = (_message: string): void => {}
   server.on("connection", (socket) => onSocket(new AcceptedSocket(socket, options.receive ?? "onread")))
   const port: Listening = {
@@ -165,7 +180,7 @@ function boundPort(server: net.Server): number {
   return address !== null && typeof address === "object" ? address.port : 0
 }
 
-/** The fields of Node's TCP handle and socket that moving a handle needs. */
+/** The fields of Node's TCP handle and socket that are needed to move a handle. */
 interface RawHandle {
   reading: boolean
   readonly useUserBuffer?: unknown
@@ -177,7 +192,7 @@ interface RawSocket {
   _server?: unknown
 }
 
-/** Takes the handle out of an accepted, paused socket; undefined where this Node keeps it elsewhere. */
+/** Removes the handle from an accepted, paused socket. Returns undefined if this Node version stores it elsewhere. */
 function takeHandle(socket: net.Socket): RawHandle | undefined {
   const raw = socket as unknown as RawSocket
   const handle = raw._handle
@@ -198,7 +213,7 @@ class AcceptedSocket implements NetSocket {
   constructor(socket: net.Socket, receive: "onread" | "data") {
     this.socket = socket
     this.receive = receive
-    // Undefined when the peer is gone already: the socket then closes by itself.
+    // Undefined if the peer has already disconnected. The socket then closes by itself.
     this.remoteAddress = socket.remoteAddress ?? "unknown"
     this.remotePort = socket.remotePort ?? 0
     socket.on("error", ignoreError)
@@ -217,7 +232,7 @@ class AcceptedSocket implements NetSocket {
     if (handle === undefined) feed(this.socket, events)
     else this.socket = adopt(this.socket, handle, events)
     const { socket } = this
-    // Its errors are followed by 'close', which is all that the owner needs to know.
+    // Every error is followed by 'close', which is all that the owner needs to know.
     socket.on("error", ignoreError)
     socket.on("end", events.onEnd)
     socket.on("close", events.onClose)
@@ -241,7 +256,7 @@ class AcceptedSocket implements NetSocket {
   }
 
   whenSent(callback: () => void): void {
-    // Node has no event for "empty" below its high-water mark; an empty write waits for its turn behind the others.
+    // Node has no "drained" event below its high-water mark, so queue an empty write behind the others.
     this.socket.write(EMPTY, (error) => {
       if (error === undefined || error === null) callback()
     })
@@ -264,7 +279,7 @@ class AcceptedSocket implements NetSocket {
   }
 }
 
-/** Copies what Node's ordinary events bring to where the owner wants it. */
+/** Copies the data of Node's ordinary 'data' events into the owner's buffer. */
 export function feed(socket: net.Socket, events: SocketEvents): void {
   socket.on("data", (chunk: Buffer) => {
     for (let pos = 0; pos < chunk.length; ) {
@@ -282,9 +297,9 @@ export function feed(socket: net.Socket, events: SocketEvents): void {
 
 function adopt(accepted: net.Socket, handle: RawHandle, events: SocketEvents): net.Socket {
   const onread = { buffer: events.target, callback: events.onRead }
-  // `handle` is an option of the constructor that Node's own server uses and its types leave out.
+  // `handle` is a constructor option that Node's own server uses, but that its type declarations omit.
   const socket = new net.Socket({ handle, onread, manualStart: true } as unknown as net.SocketConstructorOpts)
-  // The server counts its connections by this field and only then reports itself closed.
+  // The server counts connections through this field, and reports that it is closed only when none remain.
   const counted = accepted as unknown as RawSocket
   const counting = socket as unknown as RawSocket
   counting._server = counted._server
@@ -304,14 +319,14 @@ function explain({ host, port }: ListenOptions, error: NodeJS.ErrnoException): s
   switch (error.code) {
     case "EADDRINUSE": {
       const holder = portHolder(port)
-      return `the port is already used by ${holder ?? "another process"}. Stop it, or choose another port.`
+      return `the port is already in use by ${holder ?? "another process"}. Stop it, or choose another port.`
     }
     case "EACCES":
-      return `this user may not open port ${port}. Choose a port from 1024 on, or grant the right to bind low ports.`
+      return `this user is not allowed to bind port ${port}. Choose a port of 1024 or higher, or grant permission to ` + "bind privileged ports."
     case "EADDRNOTAVAIL":
-      return `this machine has no address ${host}. Listen on 0.0.0.0, or on an address that "ip address" shows.`
+      return `this host does not have the address ${host}. Listen on 0.0.0.0, or on an address that "ip address" shows.`
     case "ENOTFOUND":
-      return `the host name ${host} is not known. Use an address, or a name that this machine resolves.`
+      return `the hostname ${host} cannot be resolved. Use an IP address, or a name that this host can resolve.`
     default:
       return `${error.message}.`
   }

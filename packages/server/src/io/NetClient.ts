@@ -1,8 +1,8 @@
 /**
- * A TCP connection that this process opens, as plain callbacks.
+ * An outgoing TCP connection with a plain callback interface.
  *
- * The chunks handed to `data` are fresh memory of Node's: the receiver owns them. It deliberately knows no frames, no
- * retries and no Effect beyond the connect: what a broken connection means is the caller's matter.
+ * Each chunk passed to `data` is freshly allocated by Node and belongs to the receiver. This module deliberately has no
+ * framing, no retries, and no Effect after the connect: the caller decides how to handle a broken connection.
  */
 import * as net from "node:net"
 import * as Context from "effect/Context"
@@ -14,44 +14,44 @@ import type { NameCache } from "./NameCache.ts"
 export class ConnectFailed extends Data.TaggedError("ConnectFailed")<{
   readonly host: string
   readonly port: number
-  /** Code of the operating system (`ECONNREFUSED`), or `timeout`. */
+  /** The operating system's error code (`ECONNREFUSED`), or `timeout`. */
   readonly code: string
 }> {
   override get message(): string {
-    return `No connection to ${this.host}:${this.port}: ${reasonOf(this.code)}`
+    return `Cannot connect to ${this.host}:${this.port}: ${reasonOf(this.code)}`
   }
-  /** Somebody is there, and TLS has failed. */
+  /** Whether the server was reached but TLS failed. */
   get isAnswered(): boolean {
     return TLS_FAILURE.test(this.code)
   }
 }
 
-/** Codes of OpenSSL and of Node's own checks. */
+/** Error codes from OpenSSL and from Node's own TLS checks. */
 const TLS_FAILURE = /^(ERR_(SSL|TLS)_|CERT_|CRL_|SELF_SIGNED_|DEPTH_ZERO_|UNABLE_TO_|INVALID_CA|HOSTNAME_MISMATCH)/
 
 const reasonOf = (code: string): string => {
   switch (code) {
     case "ECONNREFUSED":
-      return "nothing listens there."
+      return "connection refused."
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return "the name cannot be resolved."
+      return "the hostname cannot be resolved."
     case "SELF_SIGNED_CERT_IN_CHAIN":
     case "DEPTH_ZERO_SELF_SIGNED_CERT":
     case "UNABLE_TO_VERIFY_LEAF_SIGNATURE":
     case "UNABLE_TO_GET_ISSUER_CERT_LOCALLY":
     case "CERT_SIGNATURE_FAILURE":
-      return "its certificate is of no authority that is trusted here."
+      return "its certificate is not signed by a trusted CA."
     case "CERT_HAS_EXPIRED":
       return "its certificate has expired."
     case "ERR_TLS_CERT_ALTNAME_INVALID":
-      return "its certificate is for another name."
+      return "its certificate is for a different hostname."
     case "ERR_SSL_WRONG_VERSION_NUMBER":
     case "ERR_SSL_PACKET_LENGTH_TOO_LONG":
-      return "it does not speak TLS."
+      return "it does not use TLS."
     case "timeout":
     case "ETIMEDOUT":
-      return "no answer in time."
+      return "the connection timed out."
     default:
       return `${code}.`
   }
@@ -59,31 +59,34 @@ const reasonOf = (code: string): string => {
 
 export interface ClientSocketHandlers {
   readonly data: (bytes: Uint8Array) => void
-  /** Once, when the connection is over for whatever reason; `reason` is a sentence fragment. */
+  /** Called once when the connection closes for any reason. `reason` is a sentence fragment. */
   readonly closed: (reason: string) => void
 }
 
 export interface ClientSocket {
   /**
-   * Sends the parts as one write. They must not change until the kernel has them, which `sent` tells: once, also when the
-   * connection broke before.
+   * Sends the parts as one write. They must not change until `sent` reports that the kernel has them. `sent` is called
+   * once, even if the connection breaks first.
    */
   readonly write: (parts: ReadonlyArray<Uint8Array>, sent?: () => void) => void
-  /** Bytes that wait in this process because the peer does not read. */
+  /** Returns the bytes buffered in this process because the peer is not reading. */
   readonly bufferedBytes: () => number
   readonly close: () => void
 }
 
-/** How a broker's certificate is judged, and what is shown to it. Texts are PEM. */
+/**
+ * How to verify the broker's certificate, and which client certificate to present. All strings but the passphrase are
+ * PEM.
+ */
 export interface ClientTls {
-  /** Absent: those that Node knows. */
+  /** The trusted CAs. Defaults to Node's built-in CAs. */
   readonly authorities?: string | undefined
   readonly cert?: string | undefined
   readonly key?: string | undefined
   /** Certificate and key as PKCS12. */
   readonly pfx?: Uint8Array | undefined
   readonly passphrase?: string | undefined
-  /** The certificate may be one for another name. */
+  /** Whether to skip hostname verification. */
   readonly anyName?: boolean | undefined
 }
 
@@ -92,7 +95,7 @@ export interface ConnectOptions {
   readonly host: string
   readonly port: number
   readonly timeoutMs: number
-  /** Resolves `host`. With it, `timeoutMs` starts when the address is known. */
+  /** The cache that resolves `host`. If it is set, `timeoutMs` starts once the address is known. */
   readonly names?: NameCache | undefined
 }
 
@@ -148,17 +151,17 @@ const connectTls = (target: net.TcpNetConnectOpts & { readonly host: string }, t
   }).setNoDelay(true)
 }
 
-/** Where addresses lead: what this machine reaches, unless a simulated network is put in its place. */
+/** The function that opens connections. It uses this host's network, unless a simulated network replaces it. */
 export const Addresses: Context.Reference<Connect> = Context.Reference("chronik/io/Addresses", {
   defaultValue: () => connectHere
 })
 
-/** Below it one copy costs less than the kernel's walk over several pieces. */
+/** Below this size, one copy is cheaper than a vectored write. */
 const JOINED_BYTES_MAX = 16 * 1024
 const joined = new Uint8Array(JOINED_BYTES_MAX)
 
 const attach = (socket: net.Socket, handlers: ClientSocketHandlers, isPlain: boolean): ClientSocket => {
-  let reason = "the peer closed it"
+  let reason = "closed by the peer"
   socket.on("error", (error: NodeJS.ErrnoException) => {
     reason = error.code ?? error.message
   })
@@ -186,7 +189,7 @@ const attach = (socket: net.Socket, handlers: ClientSocketHandlers, isPlain: boo
     },
     bufferedBytes: () => socket.writableLength,
     close: () => {
-      reason = "it was closed here"
+      reason = "closed locally"
       socket.destroy()
     }
   }

@@ -1,4 +1,7 @@
-/** Checks and orders keys and certificates in PEM before TLS gets them. Every function throws an `Error` that shows no secret. */
+/**
+ * Validates and orders PEM keys and certificates before they are passed to TLS. Errors thrown here never contain a
+ * secret.
+ */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto"
 
 export const pemOf = (label: string, der: Uint8Array): string =>
@@ -11,7 +14,10 @@ interface Block {
   readonly text: string
 }
 
-/** In a properties file or a variable, the line breaks of PEM are blanks or the two characters `\n`. */
+/**
+ * Splits PEM text into blocks. In a properties file or environment variable, line breaks appear as spaces or as the two
+ * characters `\n`.
+ */
 const blocksOf = (text: string): ReadonlyArray<Block> => {
   const blocks = Array.from(
     text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----([\s\S]*?)-----END \1-----/g),
@@ -20,11 +26,11 @@ const blocksOf = (text: string): ReadonlyArray<Block> => {
       text: body!.includes("Proc-Type:") ? whole : pemOf(label!, Buffer.from(body!.replace(/\\[rn]/g, ""), "base64"))
     })
   )
-  if (blocks.length !== text.split("-----BEGIN ").length - 1) throw new Error("its PEM is incomplete")
+  if (blocks.length !== text.split("-----BEGIN ").length - 1) throw new Error("its PEM data is incomplete")
   return blocks
 }
 
-export const WRONG_PASSWORD = "its key is encrypted, and not with the password that is given here"
+export const WRONG_PASSWORD = "its key is encrypted, and the password is missing or wrong"
 
 const keyIn = (text: string, passphrase: string): KeyObject => {
   const block = blocksOf(text).find(({ label }) => label.endsWith("PRIVATE KEY"))
@@ -32,11 +38,13 @@ const keyIn = (text: string, passphrase: string): KeyObject => {
   try {
     return createPrivateKey({ key: block.text, passphrase })
   } catch (cause) {
-    throw new Error(block.text.includes("ENCRYPTED") ? WRONG_PASSWORD : "its private key is damaged", { cause })
+    throw new Error(block.text.includes("ENCRYPTED") ? WRONG_PASSWORD : "its private key is corrupt", { cause })
   }
 }
 
-/** The decrypted key, and its certificate followed by the issuers. The certificates may come in any order. */
+/**
+ * Returns the decrypted key, and its certificate followed by the issuers. The input certificates may be in any order.
+ */
 export const identityOf = (
   certificates: string,
   keyText: string,
@@ -70,7 +78,7 @@ export const anchorsOf = (text: string): string => {
     if (block.label === "TRUSTED CERTIFICATE" || certificate.checkIssued(certificate)) return [block.text]
     return [pemOf("TRUSTED CERTIFICATE", Buffer.concat([certificate.raw, TRUSTED_FOR_TLS]))]
   })
-  // With an empty list Node would trust the public authorities.
+  // With an empty list, Node would trust the public CAs.
   if (anchors.length === 0) throw new Error("it has no certificate")
   return anchors.join("")
 }

@@ -1,7 +1,8 @@
 /**
- * A connection that does not leave the process: what one end writes the other reads, as on a socket, without a port.
+ * An in-process connection: one end reads what the other writes, as with a socket, but without a port.
  *
- * What is written is copied at once, so that the writer may reuse its memory. Nothing arrives before the running callback is over.
+ * Writes are copied immediately, so the writer may reuse its buffer. Nothing is delivered until the current callback
+ * returns.
  */
 import type { NetSocket, SocketEvents } from "./Net.ts"
 import type { ClientSocket, ClientSocketHandlers } from "./NetClient.ts"
@@ -12,11 +13,11 @@ const ADDRESS = "127.0.0.1"
 class Pipe implements NetSocket, ClientSocket {
   readonly remoteAddress = ADDRESS
   readonly remotePort = 0
-  /** The client's side takes all at once. */
+  /** Always 0, because the client side accepts everything immediately. */
   readonly unsentBytes = 0
   readonly #client: ClientSocketHandlers
   #server: SocketEvents | undefined
-  /** What the server's side has not read yet. */
+  /** Data that the server side has not read yet. */
   readonly #waiting: Array<Uint8Array> = []
   #waitingBytes = 0
   #reading = true
@@ -34,10 +35,10 @@ class Pipe implements NetSocket, ClientSocket {
   }
 
   detach(): never {
-    throw new Error("There is no socket behind a pipe.")
+    throw new Error("A pipe has no underlying socket.")
   }
 
-  /** One method for both sides: the server writes bytes, the client a list of parts. */
+  /** Serves both sides: the server writes bytes, and the client writes a list of parts. */
   write(written: Uint8Array | ReadonlyArray<Uint8Array>, sent?: () => void): void {
     if (written instanceof Uint8Array) return this.writeAll([written])
     if (this.#open) {
@@ -73,11 +74,11 @@ class Pipe implements NetSocket, ClientSocket {
   }
 
   endWriting(): void {
-    runtime.afterCallback(() => this.#end("the broker closed it"))
+    runtime.afterCallback(() => this.#end("closed by the broker"))
   }
 
   destroy(): void {
-    runtime.afterCallback(() => this.#end("the broker closed it"))
+    runtime.afterCallback(() => this.#end("closed by the broker"))
   }
 
   readonly #deliver = (): void => {
@@ -101,7 +102,7 @@ class Pipe implements NetSocket, ClientSocket {
   }
 
   close(): void {
-    runtime.afterCallback(() => this.#end("it was closed here"))
+    runtime.afterCallback(() => this.#end("closed locally"))
   }
 
   #end(reason: string): void {
@@ -113,7 +114,7 @@ class Pipe implements NetSocket, ClientSocket {
   }
 }
 
-/** `accept` gets the end that a listener serves; the other one is given back. */
+/** Opens a pipe. Passes the server end to `accept` and returns the client end. */
 export const openPipe = (handlers: ClientSocketHandlers, accept: (socket: NetSocket) => void): ClientSocket => {
   const pipe = new Pipe(handlers)
   accept(pipe)

@@ -1,14 +1,14 @@
 /**
- * Who listens on a TCP port of this machine, for the error message of a port that is taken.
+ * Finds the process that listens on a local TCP port, for the "port in use" error message.
  *
- * Linux only, and only what /proc shows us for free: the socket's inode from /proc/net/tcp{,6}, then the process that has
- * it open. Processes of other users stay unseen. Deliberately a hint: nothing may depend on it.
+ * It works only on Linux and uses only /proc: it finds the socket's inode in /proc/net/tcp{,6}, then the process that
+ * has it open. Processes of other users are not visible. The result is only a hint, and nothing may depend on it.
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs"
 
 const LISTEN = "0A"
 
-/** `process 4711 (java)`, or undefined when it cannot be told. */
+/** Returns a description such as `process 4711 (java)`, or undefined if the process cannot be determined. */
 export function portHolder(port: number): string | undefined {
   const inodes = new Set(["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) => listeningInodes(table, port)))
   if (inodes.size === 0) return undefined
@@ -24,7 +24,7 @@ export function portHolder(port: number): string | undefined {
   return undefined
 }
 
-/** As the links of /proc/<pid>/fd show them: `socket:[12345]`. */
+/** Returns the listening sockets in the format of the /proc/<pid>/fd links: `socket:[12345]`. */
 function listeningInodes(table: string, port: number): ReadonlyArray<string> {
   const hexPort = port.toString(16).toUpperCase().padStart(4, "0")
   const lines = (attempt(() => readFileSync(table, "utf8")) ?? "").split("\n")
@@ -36,7 +36,7 @@ function listeningInodes(table: string, port: number): ReadonlyArray<string> {
 
 const entries = (path: string): ReadonlyArray<string> => attempt(() => readdirSync(path)) ?? []
 
-/** Whatever /proc refuses (another system, another user, a process that just ended) is simply not known. */
+/** Treats any failure to read /proc (another platform, another user, a process that just exited) as "unknown". */
 function attempt<A>(read: () => A): A | undefined {
   try {
     return read()

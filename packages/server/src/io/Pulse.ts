@@ -1,23 +1,26 @@
-/** What the process tells about itself: whether its event loop turns in time, and when it collects garbage. */
+/** Process health probes: timers that measure event-loop delay, and garbage collection events. */
 
-/** Calls back once, after `ms` or as late as the loop is. Keeps no process alive. */
+/** Calls back once after `ms`, or later if the event loop is delayed. Does not keep the process alive. */
 export function after(ms: number, callback: () => void): void {
   setTimeout(callback, ms).unref()
 }
 
-/** Calls back once the sockets were read that have something now. Not by `Turn`: what watches the process is no part of a simulation. */
+/**
+ * Calls back after the sockets that have data now have been read. It does not use `Turn`, because process monitoring is
+ * not part of a simulation.
+ */
 export function afterReading(callback: () => void): void {
   setImmediate(callback)
 }
 
-/** A performance entry of type `gc`; times in milliseconds. */
+/** A performance entry of type `gc`. Times are in milliseconds. */
 interface Collection {
   readonly startTime: number
   readonly duration: number
   readonly detail: { readonly kind: number }
 }
 
-/** `detail.kind` of Node's entries: bits of V8. */
+/** The values of `detail.kind` in Node's entries, which are V8's flag bits. */
 const KINDS: ReadonlyMap<number, CollectionKind> = new Map([
   [1, "minor"],
   [4, "major"],
@@ -27,11 +30,12 @@ const KINDS: ReadonlyMap<number, CollectionKind> = new Map([
 
 export type CollectionKind = "minor" | "major" | "incremental" | "weakcb"
 
-/** Each garbage collection from now on, a little after it was; times by `monotonicMicros`. */
+/** Reports each garbage collection from now on, shortly after it ends. Times use the `monotonicMicros` clock. */
 export function watchCollections(
   onCollection: (kind: CollectionKind, fromMicros: number, toMicros: number) => void
 ): void {
-  // Not the global one, which some test environments replace or leave out; loaded only by who watches.
+  // Some test environments replace or omit the global `PerformanceObserver`. This also loads the module only when it is
+  // needed.
   const { PerformanceObserver } = process.getBuiltinModule("node:perf_hooks")
   new PerformanceObserver((list) => {
     for (const { startTime, duration, detail } of list.getEntries() as unknown as ReadonlyArray<Collection>) {

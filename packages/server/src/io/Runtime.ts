@@ -1,26 +1,31 @@
 /**
- * What the data path takes from its process without asking Effect: a monotonic clock, later moments of the event loop, chance,
- * and whether there may be threads. Timers, the wall clock and the chance of Effect programs are Effect's own services.
+ * The runtime provides what the data path needs from its process without going through Effect: a monotonic clock,
+ * event-loop scheduling, randomness, and whether threads are available. Effect programs use Effect's own services for
+ * timers, wall-clock time and randomness.
  *
- * One for all nodes of a process. A simulation puts its own in this place before it starts a node, and then nothing happens
- * but what it calls. Outside of `io` nobody uses Node's or the browser's functions for any of this: `test/tidy` looks.
+ * All nodes in a process share one runtime. A simulation installs its own before it starts a node, and then controls
+ * everything that runs. Code outside `io` must not call Node's or the browser's functions for any of this; `test/tidy`
+ * checks that.
  */
 import { randomBytes } from "node:crypto"
 import { closeSync, openSync, readSync } from "node:fs"
 
 export interface Runtime {
-  /** Microseconds of a clock that never goes back, as an integer. */
+  /** Returns the monotonic time in whole microseconds. */
   readonly micros: () => number
-  /** Runs `callback` when the running one is over, before anything else happens. */
+  /** Runs `callback` as soon as the current callback returns, before any other event. */
   readonly afterCallback: (callback: () => void) => void
-  /** Runs `callback` after the loop has polled its sockets once more. */
+  /** Runs `callback` after the event loop has next polled its sockets. */
   readonly nextRound: (callback: () => void) => void
-  /** Fit for secrets. */
+  /** Returns cryptographically secure random bytes. */
   readonly randomBytes: (length: number) => Uint8Array
   readonly hasThreads: boolean
 }
 
-/** The kernel's own, where it is a file: Node's cryptography takes 12 ms of a start to load, and many nodes need nothing else of it. */
+/**
+ * Reads random bytes from /dev/urandom if possible. Loading Node's crypto module adds 12 ms to startup, and many nodes
+ * do not need it otherwise.
+ */
 const fromKernel = (length: number): Uint8Array => {
   const bytes = new Uint8Array(length)
   let file: number | undefined
@@ -28,14 +33,14 @@ const fromKernel = (length: number): Uint8Array => {
     file = openSync("/dev/urandom", "r")
     return readSync(file, bytes) === length ? bytes : Uint8Array.from(randomBytes(length))
   } catch {
-    // There is none on Windows, nor in some containers.
+    // Windows and some containers have no /dev/urandom.
     return Uint8Array.from(randomBytes(length))
   } finally {
     if (file !== undefined) closeSync(file)
   }
 }
 
-/** The live binding is read at each use. */
+/** The current runtime. It can be replaced, so read this binding at each use. */
 export let runtime: Runtime = {
   micros: () => Math.trunc(performance.now() * 1000),
   afterCallback: (callback) => process.nextTick(callback),
@@ -44,7 +49,7 @@ export let runtime: Runtime = {
   hasThreads: true
 }
 
-/** Returns the one that was there. */
+/** Installs a runtime and returns the previous one. */
 export const installRuntime = (other: Runtime): Runtime => {
   const before = runtime
   runtime = other

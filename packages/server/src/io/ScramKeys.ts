@@ -1,4 +1,4 @@
-/** The arithmetic of SCRAM (RFC 5802), for those who log in and for those who check it. */
+/** The SCRAM computations (RFC 5802), for both the client and the server. */
 import { type ScramCredential, ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import { Effect } from "effect"
 import { runtime } from "./Runtime.ts"
@@ -17,7 +17,7 @@ const SALT_BYTES = 24
 
 export const newSalt = (): Uint8Array => runtime.randomBytes(SALT_BYTES)
 
-/** What the cluster keeps of a password. */
+/** Derives the credential that the cluster stores for a password. */
 export const scramCredential = (
   mechanism: ScramMechanism,
   password: string,
@@ -30,7 +30,9 @@ export const scramCredential = (
 
 const xor = (a: Uint8Array, b: Uint8Array): Uint8Array => a.map((byte, i) => byte ^ b[i]!)
 
-/** Whether a client's proof was made with the password of the credential; `said` is what both have said so far. */
+/**
+ * Returns whether a client's proof matches the credential. `said` is the AuthMessage: the messages exchanged so far.
+ */
 export const provesPassword = (
   mechanism: ScramMechanism,
   { storedKey }: ScramCredential,
@@ -45,7 +47,7 @@ export const provesPassword = (
 export const serverSignature = (mechanism: ScramMechanism, { serverKey }: ScramCredential, said: string): Uint8Array =>
   hmac(digestOf(mechanism), serverKey, said)
 
-/** The client's side: its proof, and the signature that a server must have that knows the password, too. */
+/** Computes the client's proof, and the signature to expect from a server that also knows the password. */
 export const clientProof = (
   mechanism: ScramMechanism,
   password: string,

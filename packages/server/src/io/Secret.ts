@@ -1,15 +1,15 @@
-/** Randomness and keyed hashes of the operating system's quality: what nodes and users prove a secret with. */
+/** Cryptographic randomness and keyed hashes, which nodes and users use to prove that they know a secret. */
 import { createHash, createHmac, pbkdf2, timingSafeEqual } from "node:crypto"
 import { Effect } from "effect"
 import { runtime } from "./Runtime.ts"
 
 export const nonce = (): Uint8Array => runtime.randomBytes(16)
 
-/** HMAC-SHA-256. */
+/** Computes HMAC-SHA-256. */
 export const keyedHash = (secret: Uint8Array, input: Uint8Array): Uint8Array =>
   Uint8Array.from(createHmac("sha256", secret).update(input).digest())
 
-/** Takes the same time wherever the first difference is. */
+/** Compares two hashes in constant time. */
 export const sameHash = (a: Uint8Array, b: Uint8Array): boolean =>
   a.length === b.length && (a.length === 0 || timingSafeEqual(a, b))
 
@@ -23,7 +23,7 @@ export const hashOf = (digest: Digest, input: Uint8Array): Uint8Array =>
 
 const DIGEST_BYTES = { sha256: 32, sha512: 64 } as const
 
-/** PBKDF2: takes milliseconds on purpose, so it runs in the thread pool. */
+/** Computes PBKDF2. It is deliberately slow (milliseconds), so it runs in the thread pool. */
 export const derivedKey = (
   digest: Digest,
   password: string,

@@ -1,15 +1,20 @@
 /**
- * sendfile(2): bytes of a file go to a socket without a copy. Node has no call for it, so it is taken from the C library by `node:ffi`.
+ * sendfile(2), which sends file content to a socket without copying. Node does not expose it, so it is called in the C
+ * library through `node:ffi`.
  *
- * That module is experimental, and there from Node 26.1 on. So the call is tried once before it is believed, when the first large answer
- * could use it; where it is missing, forbidden (`--no-experimental-ffi`, the permission model) or does anything else, files are read.
+ * That module is experimental and available from Node 26.1. The call is therefore tested once, when the first large
+ * response could use it. If it is missing, forbidden (`--no-experimental-ffi`, the permission model) or misbehaves,
+ * files are read normally.
  */
 import { closeSync, openSync } from "node:fs"
 
-/** Answers how many bytes were taken: 0 when the socket is full, and for every error, which an ordinary read or write then meets. */
+/**
+ * Returns the number of bytes sent. Returns 0 if the socket is full and on any error, which the next ordinary read or
+ * write then reports.
+ */
 export type SendFile = (socket: number, file: number, position: number, length: number) => number
 
-/** Where `off_t` and `size_t` have 64 bits. */
+/** The architectures on which `off_t` and `size_t` have 64 bits. */
 const ARCHITECTURES: ReadonlyArray<string> = ["x64", "arm64"]
 
 let found: { readonly send: SendFile | undefined } | undefined
@@ -21,7 +26,7 @@ export const sendFile = (): SendFile | undefined => {
 
 const load = (): SendFile | undefined => {
   const { emitWarning } = process
-  // That the module is experimental is nothing that a user could act on.
+  // Suppress the warning that the module is experimental, because users cannot act on it.
   process.emitWarning = () => {}
   try {
     const ffi = process.getBuiltinModule("node:ffi")
@@ -37,7 +42,7 @@ const load = (): SendFile | undefined => {
     const sent = withFile("/dev/null", "w", (to) => withFile(process.execPath, "r", (from) => send(to, from, 3, 16)))
     return sent === 16 && offset[0] === 19n ? send : undefined
   } catch {
-    // Not in this Node, or not allowed.
+    // `node:ffi` is not available in this Node version, or is not allowed.
     return undefined
   } finally {
     process.emitWarning = emitWarning

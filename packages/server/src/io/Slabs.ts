@@ -1,38 +1,40 @@
 /**
- * Memory that sockets receive into: pooled, pre-touched, reference-counted.
+ * Slabs are the memory that sockets receive into. They are pooled, pre-touched and reference-counted.
  *
- * All sockets read into one `receive` buffer that stays hot in the cache (Node gives the address of the next read when the
- * last one ended, so a buffer that moves with every read cannot be shared). Complete frames are copied from there into the
- * current *slab* with one copy a read, before anybody sees them: a frame never moves under its reader. A slab whose
- * references are all gone rewinds to its start; one that is still referenced when it is full is put aside and comes back
- * when the last reference goes. Frames larger than a read are assembled in slabs of their own size class.
+ * All sockets read into one `receive` buffer, which stays hot in the CPU cache. (Node asks for the address of the next
+ * read when the previous read ends, so a buffer that advances with every read cannot be shared.) Complete frames are
+ * copied from there into the current *slab*, with one copy per read, before any reader sees them, so a frame never
+ * moves while it is being read. A slab with no references left is rewound to its start. A slab that is still referenced
+ * when it fills up is set aside, and returns to the pool when its last reference is released. Frames larger than one
+ * read are assembled in dedicated slabs of a suitable size class.
  *
- * The memory is the CRC's own (`crcMemory`) as far as that reaches, so that record batches are checked in place. Regions
- * are never given back there, hence the free lists are the process's, not a listener's.
+ * Slabs come from the CRC module's memory (`crcMemory`) while it lasts, so that record batches can be checksummed in
+ * place. That memory is never freed, so the free lists belong to the process and not to a listener.
  *
- * **Ownership** a slab is born with one reference, its taker's. The last `release` makes the memory somebody else's.
+ * **Ownership** A new slab has one reference, held by the caller that acquired it. After the last `release`, its memory
+ * may be reused.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { crcMemory, isCrcMemory } from "@chronik-effect/core/base/Crc32c.ts"
 
-/** A claim on memory that somebody else owns. `release` is called exactly once for each lease. */
+/** A hold on borrowed memory. Call `release` exactly once per lease. */
 export interface Lease {
   readonly release: () => void
 }
 
 const KIB = 1024
 export const SLAB_BYTES = 256 * KIB
-/** Room before the place where reads land, for the first bytes of a frame that an earlier read ended in. */
+/** Space in front of the read target, for the first bytes of a frame that the previous read left incomplete. */
 export const RECEIVE_LEAD_BYTES = 16 * KIB
-/** The classes of 1 and 4 MiB have room for the rest of a request around a batch of that size. */
+/** The 1 MiB and 4 MiB classes have extra space for the rest of a request that carries a batch of that size. */
 const SIZE_CLASSES = [KIB, 16 * KIB, 64 * KIB, SLAB_BYTES, 1088 * KIB, 4160 * KIB]
 const SLAB_CLASS = SIZE_CLASSES.indexOf(SLAB_BYTES)
 const NO_CLASS = -1
-/** Slabs that change places without going through the process's lists. */
+/** The number of free slabs that a listener reuses without going through the process-wide free lists. */
 const FREE_SLABS_MAX = 4
-/** The CRC's memory is 64 MiB for the whole process; this is our part of it. */
+/** The slabs' share of the CRC module's memory, which is 64 MiB for the whole process. */
 const CRC_BYTES_MAX = 40 * 1024 * KIB
-/** Ordinary memory that is kept for the next burst; what is more goes back to the runtime. */
+/** How much ordinary memory is kept for the next burst. Any excess is left to the garbage collector. */
 const FREE_BYTES_MAX = 32 * 1024 * KIB
 
 const freeRegions: ReadonlyArray<Array<Uint8Array>> = SIZE_CLASSES.map(() => [])
@@ -46,7 +48,7 @@ function takeRegion(sizeClass: number): Uint8Array {
     return region
   }
   const bytes = SIZE_CLASSES[sizeClass]!
-  // Small pieces are stashes of frames' first bytes: no batch is ever checked in them.
+  // Small regions hold only the first bytes of a frame, so no batch is ever checksummed in them.
   if (bytes < 16 * KIB || crcBytes + bytes > CRC_BYTES_MAX) return new Uint8Array(bytes)
   crcBytes += bytes
   return crcMemory(bytes)
@@ -60,13 +62,13 @@ function giveRegion(sizeClass: number, region: Uint8Array): void {
   freeRegions[sizeClass]!.push(region)
 }
 
-/** A piece of memory with a count of those who need its bytes to stay. */
+/** A reference-counted region of memory. */
 export class Slab implements Lease {
   readonly bytes: Uint8Array
   readonly sizeClass: number
   private readonly owner: Slabs
   references = 1
-  /** Bytes taken from the start; only of meaning for the current slab. */
+  /** The bytes used so far. Meaningful only for the current slab. */
   used = 0
 
   constructor(owner: Slabs, sizeClass: number, bytes: Uint8Array) {
@@ -76,25 +78,25 @@ export class Slab implements Lease {
   }
 
   retain(): void {
-    assert(this.references > 0, "a slab that nobody holds cannot be retained")
+    assert(this.references > 0, "a slab without references cannot be retained")
     this.references++
   }
 
   release(): void {
-    assert(this.references > 0, "a slab is released once for each reference")
+    assert(this.references > 0, "a slab must be released only once per reference")
     if (--this.references === 0) this.owner.reclaim(this)
   }
 }
 
-/** The slabs of one listener, and how much memory their holders keep from being reused. */
+/** The slab pool of one listener. Tracks how much memory is held and cannot be reused. */
 export class Slabs {
-  /** Reads land in `receive` from `RECEIVE_LEAD_BYTES` on. */
+  /** The shared receive buffer. Reads start at `RECEIVE_LEAD_BYTES`. */
   readonly receive: Uint8Array
-  /** What a socket is told to read into. */
+  /** The part of `receive` that sockets read into. */
   readonly receiveTarget: Uint8Array
-  /** Bytes of all slabs that are taken, the current one not counted. Zero when nothing is in flight. */
+  /** The total size of the slabs in use, excluding the current slab. Zero when nothing is in flight. */
   bytesInUse = 0
-  /** Called whenever a slab came back. */
+  /** Called whenever a slab returns to the pool. */
   onFree: () => void = () => {}
   private current: Slab
   private readonly freeSlabs: Array<Slab> = []
@@ -108,21 +110,21 @@ export class Slabs {
     this.current.references = 0
   }
 
-  /** References held by anyone to any slab: what is put in the current slab included. */
+  /** Whether any slab is referenced, including the current slab. */
   get hasReferences(): boolean {
     return this.bytesInUse > 0 || this.current.references > 0
   }
 
   /**
-   * Copies `source[start, end)` behind what the current slab holds, at most `SLAB_BYTES`. The copy lies at `slab.used`
-   * minus its length, and carries one reference of the caller.
+   * Appends `source[start, end)`, at most `SLAB_BYTES`, to the current slab. The copy ends at `slab.used`, and the
+   * caller holds one reference to it.
    */
   stage(source: Uint8Array, start: number, end: number): Slab {
     const length = end - start
-    assert(length <= SLAB_BYTES, "what is staged at once must fit into a slab")
+    assert(length <= SLAB_BYTES, "staged bytes must fit into one slab")
     let slab = this.current
     if (slab.used + length > SLAB_BYTES) {
-      // A slab without references has used === 0, so this one is held: it comes back through `reclaim`.
+      // A slab without references has used === 0, so this slab is still referenced and will return through `reclaim`.
       this.bytesInUse += SLAB_BYTES
       slab = this.freeSlabs.pop() ?? this.newSlab(SLAB_CLASS)
       slab.references = 0
@@ -134,7 +136,7 @@ export class Slabs {
     return slab
   }
 
-  /** A slab of its own with at least `bytes` bytes of room. */
+  /** Acquires a dedicated slab of at least `bytes` bytes. */
   take(bytes: number): Slab {
     const sizeClass = SIZE_CLASSES.findIndex((size) => size >= bytes)
     const slab = this.newSlab(sizeClass, bytes)
@@ -142,7 +144,7 @@ export class Slabs {
     return slab
   }
 
-  /** For `Slab.release` only. */
+  /** Returns a slab to the pool. Only `Slab.release` calls this. */
   reclaim(slab: Slab): void {
     slab.used = 0
     if (slab === this.current) {
@@ -150,14 +152,17 @@ export class Slabs {
       return
     }
     this.bytesInUse -= slab.bytes.length
-    assert(this.bytesInUse >= 0, "no more memory comes back than was taken")
+    assert(this.bytesInUse >= 0, "more memory was released than acquired")
     if (slab.sizeClass === SLAB_CLASS && this.freeSlabs.length < FREE_SLABS_MAX && !this.closed)
       this.freeSlabs.push(slab)
     else if (slab.sizeClass !== NO_CLASS) giveRegion(slab.sizeClass, slab.bytes)
     this.onFree()
   }
 
-  /** Gives the memory back to the process's lists, what is still referenced when it is released. Nothing is taken after. */
+  /**
+   * Returns the memory to the process-wide free lists. Slabs that are still referenced follow when they are released.
+   * Do not acquire slabs afterwards.
+   */
   close(): void {
     this.closed = true
     giveRegion(SLAB_CLASS, this.receive)

@@ -1,7 +1,12 @@
-/** Who has bound an abstract socket on Linux. Such a name has no permissions: every user of the machine can bind it. */
+/**
+ * Finds the owner of an abstract socket on Linux. Abstract names have no permissions, so any user on the host can bind
+ * them.
+ */
 import * as fs from "node:fs"
 
-/** Undefined if the process has ended or belongs to a user whose processes this one may not inspect. */
+/**
+ * Runs `read`. Returns undefined if the process has exited or belongs to a user whose processes cannot be inspected.
+ */
 const inspect = <A>(read: () => A): A | undefined => {
   try {
     return read()
@@ -10,7 +15,9 @@ const inspect = <A>(read: () => A): A | undefined => {
   }
 }
 
-/** True if the name is bound, but by no visible process of the given users. `name` is without its leading NUL. */
+/**
+ * Returns whether the name is bound, but not by a visible process of the given users. `name` excludes the leading NUL.
+ */
 export const isBoundByOthers = (name: string, uids: ReadonlyArray<number>): boolean => {
   const rows = (inspect(() => fs.readFileSync("/proc/net/unix", "utf8")) ?? "")
     .split("\n")

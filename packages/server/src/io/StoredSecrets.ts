@@ -1,8 +1,11 @@
-/** What is derived from secrets before it is stored or shown: keys of SCRAM, and the secrets of delegation tokens. */
+/** Values derived from secrets before they are stored or shown: SCRAM keys and delegation token secrets. */
 import { createHash, createHmac } from "node:crypto"
 import { type ScramCredential, ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 
-/** RFC 5802: of a password that the client has salted. The bytes of the arguments are not kept. */
+/**
+ * Derives a SCRAM credential (RFC 5802) from a password that the client has already salted. Keeps no reference to its
+ * arguments.
+ */
 export const credentialOfSalted = (
   mechanism: ScramMechanism,
   saltedPassword: Uint8Array,
@@ -20,8 +23,9 @@ export const credentialOfSalted = (
 }
 
 /**
- * The secret of a delegation token, which nobody stores: every node makes it from the id with `delegation.token.secret.key`. Whoever
- * logs in with the token has its id as user and this in Base64 as password.
+ * Derives the secret of a delegation token. It is never stored: every node computes it from the token id and
+ * `delegation.token.secret.key`. A client authenticates with the token id as the username and this secret, in Base64,
+ * as the password.
  */
 export const tokenSecret = (secretKey: string, tokenId: string): Uint8Array =>
   Uint8Array.from(createHmac("sha512", secretKey).update(tokenId).digest())

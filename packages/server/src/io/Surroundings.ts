@@ -1,4 +1,4 @@
-/** The environment and the files of this process, for settings that refer to them. */
+/** Access to this process's environment variables and files, for settings that refer to them. */
 import { readFileSync } from "node:fs"
 import type { Surroundings } from "@chronik-effect/core/config/ConfigProviders.ts"
 import * as Result from "effect/Result"

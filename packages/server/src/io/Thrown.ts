@@ -1,14 +1,14 @@
 /**
- * What Node's own calls throw, read by its shape. Never by `instanceof Error`: a test runner that gives each test file globals
- * of its own, as Jest does, gives this code another `Error` than the one that Node throws.
+ * Inspects errors thrown by Node by their shape, never with `instanceof Error`. A test runner such as Jest gives each
+ * test file its own globals, so this code's `Error` is not the class that Node throws.
  */
 
-/** `ENOENT`, `EADDRINUSE` and the like; undefined when it has none. */
+/** Returns the error code, such as `ENOENT` or `EADDRINUSE`, or undefined if there is none. */
 export const codeOf = (thrown: unknown): string | undefined =>
   typeof thrown === "object" && thrown !== null && "code" in thrown && typeof thrown.code === "string"
     ? thrown.code
     : undefined
 
-/** Its sentence. */
+/** Returns the error message. */
 export const reasonOf = (thrown: unknown): string =>
   typeof thrown === "object" && thrown !== null && "message" in thrown ? String(thrown.message) : String(thrown)

@@ -1,10 +1,11 @@
 /**
- * TLS around accepted sockets: what a listener shows to its clients, and what it wants to see of them.
+ * TLS for accepted sockets: the certificate that a listener presents, and the client certificates that it requires.
  *
- * The files of certificate and key are looked at when somebody connects, at most once a second: a renewed certificate is shown to the next
- * client, and connections that stand notice nothing. One that cannot be used is told once, and the former one stays.
+ * The certificate and key files are checked when a client connects, at most once per second. A renewed certificate is
+ * presented to the next client, and existing connections are unaffected. An unusable certificate is reported once, and
+ * the previous one stays in use.
  *
- * Node's own TLS does the work; it is loaded where a listener needs it.
+ * Node's TLS module does the work, and is loaded only if a listener needs it.
  */
 import type * as net from "node:net"
 import type { SecureContextOptions, TLSSocket } from "node:tls"
@@ -16,7 +17,7 @@ import { codeOf, reasonOf } from "./Thrown.ts"
 
 export type ClientCertificates = "none" | "requested" | "required"
 
-/** Certificate, key and trusted authorities, as PEM. */
+/** The certificate, key and trusted CAs, as PEM. */
 export interface TlsFiles extends Pick<SecureContextOptions, "minVersion" | "maxVersion" | "ciphers"> {
   readonly cert?: string | undefined
   readonly key?: string | undefined
@@ -24,7 +25,7 @@ export interface TlsFiles extends Pick<SecureContextOptions, "minVersion" | "max
 }
 
 export interface TlsSettings {
-  /** Called again and again: the files may have changed. Throws what Node throws. */
+  /** Reads the files. Called repeatedly, because they may change. Node's errors are passed on. */
   readonly read: () => TlsFiles
   /** When this value changes, `read` is called for the next connection without the usual delay. */
   readonly generation?: () => unknown
@@ -34,7 +35,7 @@ export interface TlsSettings {
   readonly warn: (sentence: string) => void
 }
 
-const GIVE_PEM = "Give its chain and its key as PEM, with ssl.key.password where the key is encrypted."
+const GIVE_PEM = "Provide the certificate chain and key as PEM, and set ssl.key.password if the key is encrypted."
 
 export class CertificateRefused extends Data.TaggedError("CertificateRefused")<{
   readonly reason: string
@@ -45,20 +46,22 @@ export class CertificateRefused extends Data.TaggedError("CertificateRefused")<{
   }
 }
 
-/** Who is at the other end of a connection, as far as TLS knows. */
+/** The identity of the client, as far as TLS knows it. */
 export interface TlsPeer {
-  /** The subject of its certificate as Kafka writes it (`CN=alice,O=Shop`); undefined: it has shown none. */
+  /**
+   * The subject of the client's certificate in Kafka's format (`CN=alice,O=Shop`), or undefined if it presented none.
+   */
   readonly subject: string | undefined
 }
 
 export interface TlsServer {
-  /** For a listener of ours: `onSecured` of the events says when the handshake is over. */
+  /** Wraps a socket of a Kafka listener in TLS. The `onSecured` event reports the end of the handshake. */
   readonly secure: (socket: NetSocket) => NetSocket
-  /** What is shown at the moment: the files where they can be used, else what they held before. */
+  /** Returns the certificate files in use: their current content if it is usable, or else their last usable content. */
   readonly settings: () => TlsFiles
-  /** Throws if these files would not replace the current ones. */
+  /** Throws if these files would be rejected as a replacement for the current ones. */
   readonly check: (files: TlsFiles) => void
-  /** For other servers: calls back with the secured socket, never when the handshake fails. */
+  /** Wraps a socket of another server in TLS. Calls back with the TLS socket only if the handshake succeeds. */
   readonly wrap: (socket: net.Socket, secured: (socket: TLSSocket) => void) => void
 }
 
@@ -67,7 +70,7 @@ const QUIET_MICROS = 1_000_000
 
 type Outcome = (socket: TLSSocket | undefined, reason: string) => void
 
-/** Throws `CertificateRefused`. */
+/** Creates a TLS server. Throws `CertificateRefused`. */
 export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }: TlsSettings): TlsServer => {
   const { createSecureContext, createServer } = process.getBuiltinModule("node:tls")
   const demands = { requestCert: clients !== "none", rejectUnauthorized: clients === "required" }
@@ -90,13 +93,13 @@ export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }:
       told = ""
     } catch (error) {
       const { reason } = refusalOf(error)
-      // A file that is not there is looked for again and again.
+      // Warn only once, although a missing file is checked repeatedly.
       if (reason === told) return
       told = reason
-      warn(`The certificate has changed and cannot be used; the former one is still shown: ${reason}`)
+      warn(`The certificate has changed but cannot be used, so the previous one is still in use: ${reason}`)
     }
   }
-  /** By the address of the other end: Node does not say which socket a secured one was. */
+  /** Pending handshakes, keyed by remote address, because Node does not say which plain socket a TLS socket wraps. */
   const pending = new Map<string, Outcome>()
   const addressOf = (socket: net.Socket) => `${socket.remoteAddress} ${socket.remotePort}`
   const settle = (socket: TLSSocket, refusal: string | undefined) => {
@@ -132,22 +135,22 @@ export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }:
   }
 }
 
-const notTaken = (socket: TLSSocket): string => `its certificate is not taken: ${socket.authorizationError}`
+const notTaken = (socket: TLSSocket): string => `its certificate was rejected: ${socket.authorizationError}`
 
 /**
- * Where certificates are required Node itself closes the connection of a wrong one, without a word to the client, and only the socket
- * beneath still knows the address. One is told a second.
+ * Logs rejected client certificates, at most once per second. If certificates are required, Node closes such a
+ * connection without notifying the client, and only the underlying socket still knows the address.
  */
 const tellingRefusals = (warn: TlsSettings["warn"]) => {
   let quietUntilMicros = 0
   return (_error: Error, socket: TLSSocket & { readonly _parent?: net.Socket }): void => {
     if (!socket.authorizationError || runtime.micros() < quietUntilMicros) return
     quietUntilMicros = runtime.micros() + QUIET_MICROS
-    warn(`A connection from ${socket._parent?.remoteAddress ?? "somewhere"} was closed: ${notTaken(socket)}.`)
+    warn(`A connection from ${socket._parent?.remoteAddress ?? "an unknown address"} was closed: ${notTaken(socket)}.`)
   }
 }
 
-/** Shown where none had to be, and none of those that are trusted. */
+/** Returns whether the client presented an untrusted certificate, even if a certificate was optional. */
 const isWrong = (socket: TLSSocket, clients: ClientCertificates): boolean =>
   clients !== "none" && !socket.authorized && socket.getPeerX509Certificate() !== undefined
 
@@ -164,19 +167,19 @@ export const refusalOf = (error: unknown): CertificateRefused =>
     ? error
     : new CertificateRefused({ reason: `${reasonOf(error).replace(/\.$/, "")}.` })
 
-/** What OpenSSL says of the usual mistakes. */
+/** Translates common OpenSSL errors into plain messages. */
 const sentenceOf = (error: Error): string => {
   switch (codeOf(error)) {
     case "ERR_SSL_WRONG_VERSION_NUMBER":
     case "ERR_SSL_PACKET_LENGTH_TOO_LONG":
     case "ERR_SSL_HTTP_REQUEST":
-      return "it does not speak TLS, and this listener does: set the client's security.protocol to SSL or SASL_SSL (ssl: true)"
+      return "it does not use TLS, but this listener requires it: set the client's security.protocol to SSL or " + "SASL_SSL (ssl: true)"
     case "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE":
-      return "it has shown no certificate, and this listener wants one"
+      return "it presented no certificate, but this listener requires one"
     case "ERR_SSL_TLSV1_ALERT_UNKNOWN_CA":
     case "ERR_SSL_SSLV3_ALERT_CERTIFICATE_UNKNOWN":
     case "ERR_SSL_SSLV3_ALERT_BAD_CERTIFICATE":
-      return "it does not trust the certificate of this node: give the client the authority that has signed it"
+      return "it does not trust this node's certificate: configure the client with the CA that signed it"
     case "ECONNRESET":
       return ""
     default:
@@ -184,7 +187,7 @@ const sentenceOf = (error: Error): string => {
   }
 }
 
-/** Below it what is written counts as sent: it is copied, and TLS encrypts it in pieces anyway. */
+/** Below this many buffered bytes, writes count as sent: they are copied, and TLS encrypts them in chunks anyway. */
 const UNSENT_BYTES = 1024 * 1024
 
 class SecuredSocket implements NetSocket {
@@ -222,7 +225,7 @@ class SecuredSocket implements NetSocket {
       if (socket === undefined) return refuse(reason)
       const shown = socket.authorized ? socket.getPeerX509Certificate() : undefined
       const subject = shown && subjectOf(shown.raw)
-      if (shown !== undefined && subject === undefined) return refuse("the subject of its certificate is not in DER")
+      if (shown !== undefined && subject === undefined) return refuse("the subject of its certificate is not valid DER")
       this.#socket = socket
       socket.on("error", () => {})
       socket.on("end", events.onEnd)
@@ -234,7 +237,7 @@ class SecuredSocket implements NetSocket {
   }
 
   detach(): net.Socket {
-    throw new Error("A secured socket stays what it is.")
+    throw new Error("A TLS socket cannot be detached.")
   }
 
   write(bytes: Uint8Array): void {

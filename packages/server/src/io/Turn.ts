@@ -1,18 +1,18 @@
 /**
- * The end of the event loop's current turn, where output leaves.
+ * Defers output to the end of the current event-loop tick.
  *
- * Whoever has something to flush adds itself once; all are run together: after the current callback and the ticks it left
- * behind, or, while sockets are being polled, after all of them have been read. So a commit that answers hundreds of
- * requests makes one write per connection, and requests that are answered at once do not alternate reads with writes (one
- * write after each read costs a third of the small requests per second: every write wakes the peer in between). What is
- * added while the list runs, runs in the same turn.
+ * Each component with output to flush adds itself once, and all of them run together: after the current callback and
+ * its `nextTick` queue or, while sockets are being polled, after all sockets have been read. A commit that completes
+ * hundreds of requests therefore causes one write per connection. Requests that complete immediately do not alternate
+ * reads with writes either: a write after each read wakes the peer each time, which costs a third of the throughput for
+ * small requests. Items added while the list is running run in the same tick.
  *
- * It deliberately has no timer and no order of importance. Also here: the monotonic clock of the data path.
+ * There are deliberately no timers and no priorities. This module also exports the data path's monotonic clock.
  */
 import { empty } from "@chronik-effect/core/base/Lists.ts"
 import { runtime } from "./Runtime.ts"
 
-/** Something that wants to run once at the end of the turn. `turn` must not throw. */
+/** A task that runs once at the end of the tick. `turn` must not throw. */
 export interface Turnable {
   turn(): void
 }
@@ -21,10 +21,13 @@ export class Turn {
   private waiting: Array<Turnable> = []
   private spare: Array<Turnable> = []
   private scheduled = false
-  /** Set by whoever is called by a socket's read, for that call: more reads follow before the loop's turn ends. */
+  /**
+   * Whether a socket read callback is running, in which case more reads follow in this tick. The callback sets it for
+   * its own duration.
+   */
   polling = false
 
-  /** Runs `item.turn()` at the end of this turn. Whether it was added already is the item's own business. */
+  /** Runs `item.turn()` at the end of this tick. The item must keep track of whether it was already added. */
   add(item: Turnable): void {
     this.waiting.push(item)
     if (!this.scheduled) {
@@ -37,7 +40,7 @@ export class Turn {
   readonly nextRound: typeof nextRound = nextRound
 
   private readonly run = (): void => {
-    // Two lists take turns, so that a turn allocates nothing.
+    // Alternate between two lists, so that a tick allocates nothing.
     while (this.waiting.length > 0) {
       const batch = this.waiting
       this.waiting = this.spare
@@ -49,17 +52,17 @@ export class Turn {
   }
 }
 
-/** Runs `callback` after the loop has polled its sockets once more. */
+/** Runs `callback` after the event loop has next polled its sockets. */
 export function nextRound(callback: () => void): void {
   runtime.nextRound(callback)
 }
 
-/** Runs `callback` when the running one is over, before anything else happens. */
+/** Runs `callback` as soon as the current callback returns, before any other event. */
 export function afterCallback(callback: () => void): void {
   runtime.afterCallback(callback)
 }
 
-/** Microseconds of a clock that never goes back, as an integer. */
+/** Returns the monotonic time in whole microseconds. */
 export function monotonicMicros(): number {
   return runtime.micros()
 }

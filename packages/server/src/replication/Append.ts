@@ -1,54 +1,62 @@
 /**
- * What travels in a partition's mailbox for an append, and how its outcome comes back.
+ * The mailbox message for an append to a partition, and the callbacks that report its outcome.
  *
- * One `Append` is one record batch for one partition. It is also its own waiter: the partition keeps it, ordered by end
- * offset, until the offset is durable (acks=1) or committed (acks=all), and then calls `waiter.appended` exactly once,
- * with success or with an error code. That call is the one exit point of every append, whatever its acks.
+ * An `Append` is one record batch for one partition. It is also the entry in the partition's wait queue: the partition
+ * keeps it, ordered by end offset, until that offset is durable (acks=1) or committed (acks=all). It then calls
+ * `waiter.appended` exactly once, with success or an error code. Every append ends with that call, regardless of its
+ * acks.
  *
- * **Bytes** the batch lies in memory that the waiter owns (a receive slab, or a coordinator's buffer). The partition copies
- * it once, into the commit ring, and calls `waiter.copied` right after: from then on the memory may be reused.
+ * **Bytes** The batch is in memory that the waiter owns (a receive slab or a coordinator's buffer). The partition
+ * copies it once, into the commit ring, and then immediately calls `waiter.copied`. After that, the memory may be
+ * reused.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Data, Deferred, type Effect, Exit } from "effect"
 import type { Enrolment } from "./PartitionTransactions.ts"
 
-/** Receives what became of an append. Called on the partition's or the batch proposer's fiber: must not throw or block. */
+/**
+ * Receives the outcome of an append. Called on the partition's or the batch proposer's fiber, so it must not throw or
+ * block.
+ */
 export interface AppendWaiter {
-  /** The batch's bytes are in the commit ring or were refused: its memory is no longer needed. */
+  /** Called when the batch has been copied into the commit ring or rejected, so its memory is no longer needed. */
   readonly copied: (append: Append) => void
-  /** Final. With `NONE`, `append.baseOffset` is where the batch lies (for a duplicate: where the original lies). */
+  /**
+   * Called with the final result. On `NONE`, `append.baseOffset` is the batch's offset (for a duplicate, the original's
+   * offset).
+   */
   readonly appended: (append: Append, errorCode: ErrorCode) => void
 }
 
 export class Append {
   readonly _tag = "Append"
   readonly waiter: AppendWaiter
-  /** Which of the waiter's appends this is: the waiter's own object. */
+  /** An object that the waiter uses to identify this append. */
   readonly tag: unknown
   readonly bytes: Uint8Array
   readonly start: number
   readonly end: number
   /** 0, 1 or -1 as in the Kafka protocol. */
   readonly acks: number
-  /** First offset of the batch in the log; -1 until assigned. */
+  /** The first offset of the batch in the log, or -1 until it is assigned. */
   baseOffset = -1
-  /** Offset at which the append is complete. Exclusive. */
+  /** The exclusive end offset. The append is complete when the log reaches it. */
   endOffset = -1
   appendedMicros = 0
-  /** Of a duplicate on a log-append-time topic: the time that its original was given. Otherwise -1. */
+  /** For a duplicate on a log-append-time topic, the timestamp of the original batch. Otherwise -1. */
   storedTime = -1
-  /** Of a transaction's first batch: the partition takes part in it. */
+  /** For the first batch of a transaction, the verification that the partition is part of that transaction. */
   enrolment: Enrolment | undefined = undefined
   /**
-   * The broker's own, whose author has to hear at once that it cannot be taken: he begins anew with what the log holds, and what was
-   * appended after that would be missing from his state.
+   * Whether the broker itself wrote this batch. Its writer must learn of a rejection immediately: it then reloads its
+   * state from the log, and would miss anything appended after that.
    */
   isOwn = false
-  /** Of a coordinator's own batch in a transaction: the transaction's version. -1: it is a producer's. */
+  /** For a coordinator's own transactional batch, the transaction version. -1 for a producer's batch. */
   coordinatorVersion = -1
-  /** Where it was appended. */
+  /** The id of the log that the batch was appended to. */
   stream = 0
-  /** In the write-ahead log; -1 for what is not, as a duplicate. */
+  /** The batch's address in the write-ahead log, or -1 if it was not written there (a duplicate, for example). */
   address = -1
 
   constructor(waiter: AppendWaiter, tag: unknown, bytes: Uint8Array, start: number, end: number, acks: number) {
@@ -61,14 +69,14 @@ export class Append {
   }
 }
 
-/** An append that the broker itself asked for was not committed. `errorCode` is what a client would have been told. */
+/** One of the broker's own appends was not committed. `errorCode` is the code that a client would have received. */
 export class AppendFailed extends Data.TaggedError("AppendFailed")<{ readonly errorCode: ErrorCode }> {
   override get message() {
-    return `the append was refused or not committed (error code ${this.errorCode})`
+    return `the append was rejected or not committed (error code ${this.errorCode})`
   }
 }
 
-/** A waiter for one append of the broker itself: a Deferred that holds the base offset. */
+/** A waiter for one of the broker's own appends: a Deferred that completes with the base offset. */
 export class DeferredAppend implements AppendWaiter {
   readonly #deferred = Deferred.makeUnsafe<number, AppendFailed>()
   readonly await: Effect.Effect<number, AppendFailed> = Deferred.await(this.#deferred)

@@ -1,13 +1,13 @@
 /**
- * The node's one fiber between the WAL and what waits for it.
+ * The batch proposer is the node's single fiber between the WAL and everything that waits for it.
  *
- * After each flight the WAL's committer hands over one notification for everything that the flight made durable. One pass
- * of this fiber proposes that whole batch to the replicas: with a replica set of one the local fsync is the quorum, so the
- * pass moves the high watermarks of all streams in the batch, completes their waiters in offset order and wakes parked
- * readers. One wake-up a flight, however many producers and partitions are in it.
+ * After each group commit, the WAL's committer sends one notification for everything that became durable. One pass of
+ * this fiber proposes that whole batch to the replicas. With a single replica the local fsync is the quorum, so the
+ * pass advances the high watermarks of all logs in the batch, completes their waiters in offset order, and wakes
+ * waiting readers. There is one wake-up per group commit, however many producers and partitions it covers.
  *
- * It is also what stands behind the port `WalEvents`, so that the WAL knows nobody above it. When the WAL fails, every
- * stream is told once and `failure` completes: the node stops, nothing is retried.
+ * The batch proposer also implements the `WalEvents` port, so the WAL does not depend on higher layers. If the WAL
+ * fails, each log's owner is notified once and `failure` completes. The node then stops; nothing is retried.
  */
 import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
 import { type SupervisedOptions, supervise } from "../actor/Supervisor.ts"
@@ -15,15 +15,15 @@ import { monotonicMicros } from "../io/Turn.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { type BatchNotification, WalEvents, type WalFailed } from "../storage/wal/Wal.ts"
 
-/** What owns a WAL stream: a partition, or the metadata log (stream 0). */
+/** The owner of a log in the WAL: a partition, or the metadata log (log id 0). */
 export interface StreamOwner {
-  /** Everything of the stream below `endOffset` is durable on this node. */
+  /** Called when the log is durable on this node up to `endOffset` (exclusive). */
   readonly durable: (endOffset: number) => void
-  /** The WAL has failed: nothing more becomes durable. */
+  /** Called when the WAL has failed. Nothing more will become durable. */
   readonly failed: (error: WalFailed) => void
 }
 
-/** When the batch that is being completed passed its stages; read by whoever records a stage. */
+/** The times at which the current group commit passed each stage. Read by code that records stage latencies. */
 export interface PassTimes {
   writtenMicros: number
   durableMicros: number
@@ -31,9 +31,9 @@ export interface PassTimes {
 }
 
 export interface ProposerStats {
-  /** Proposals made: one a WAL flight. */
+  /** The number of proposals, one per group commit. */
   proposals: number
-  /** Frames in all proposals. */
+  /** The total number of WAL records in all proposals. */
   frames: number
 }
 
@@ -42,18 +42,18 @@ export class BatchProposer extends Context.Service<
   {
     readonly register: (stream: number, owner: StreamOwner) => void
     readonly unregister: (stream: number) => void
-    /** Called when the WAL has sealed a segment. */
+    /** Registers a listener that is called when the WAL has sealed a segment. */
     readonly onSealed: (listener: (sequence: number) => void) => void
     readonly times: Readonly<PassTimes>
     readonly stats: Readonly<ProposerStats>
-    /** Completes when the WAL has failed: whoever runs the node stops it. */
+    /** Completes when the WAL has failed. The node must then be stopped. */
     readonly failure: Effect.Effect<WalFailed>
   }
 >()("chronik/BatchProposer") {}
 
 /**
- * One notification on its way through the mailbox. Its arrays are the committer's, which uses them again after the call of
- * `committed`; within that call the fiber has usually taken it. What it has not taken by then is copied.
+ * A notification in the mailbox. Its arrays belong to the committer, which reuses them after `committed` returns. The
+ * fiber usually processes the notification within that call; if it has not, the arrays are copied.
  */
 class Proposal {
   streams: ArrayLike<number>
@@ -78,7 +78,10 @@ class Proposal {
   }
 }
 
-/** What went wrong, or undefined: a defect of one owner must not leave the other owners of the batch without their news. */
+/**
+ * Notifies one owner and returns its defect, if any. A defect in one owner must not keep the others from being
+ * notified.
+ */
 const inform = (owner: StreamOwner, endOffset: number): unknown => {
   try {
     owner.durable(endOffset)
@@ -88,7 +91,7 @@ const inform = (owner: StreamOwner, endOffset: number): unknown => {
   }
 }
 
-/** The same for the last news that there is. */
+/** Like `inform`, but reports the failure of the WAL. */
 const tell = (owner: StreamOwner, error: WalFailed): unknown => {
   try {
     owner.failed(error)
@@ -101,7 +104,7 @@ const tell = (owner: StreamOwner, error: WalFailed): unknown => {
 const PROPOSER_FIBER: SupervisedOptions = {
   name: "batch proposer",
   part: "partitions",
-  waits: { queue: "a durable block" },
+  waits: { queue: "a group commit" },
   restart: "always"
 }
 
@@ -125,7 +128,7 @@ const make = Effect.gen(function* () {
     stats.frames += proposal.count
     for (let i = 0; i < proposal.count; i++) {
       const endOffset = proposal.endOffsets[i]!
-      // Frames that carry an old batch forward, and control frames, have no offset to report.
+      // Relocated batches and control records have no offset to report.
       const owner = endOffset > 0 ? owners.get(proposal.streams[i]!) : undefined
       const defect = owner === undefined ? undefined : inform(owner, endOffset)
       if (defect !== undefined) defects.push(defect)
@@ -149,16 +152,16 @@ const make = Effect.gen(function* () {
       const proposal = new Proposal(notification)
       recorder.landed(notification.endAddress, notification.writtenAtMicros, notification.durableAtMicros)
       Queue.offerUnsafe(mailbox, proposal)
-      // Not on the next turn of the loop: between the fsync and the answer nothing is gained by waiting.
+      // Wake the fiber now instead of on the next tick. Waiting between the fsync and the response gains nothing.
       Queue.flushUnsafe(mailbox)
       proposal.keep()
     },
     failed: (error) => {
-      // First, so that the node stops whatever an owner makes of the news.
+      // Complete this first, so that the node stops however the owners react.
       Deferred.doneUnsafe(failure, Exit.succeed(error))
       for (const owner of owners.values()) {
         const defect = tell(owner, error)
-        if (defect !== undefined) runFork(Effect.logError("The end of the log could not be told to everybody", defect))
+        if (defect !== undefined) runFork(Effect.logError("A log could not be notified of the write-ahead log's failure", defect))
       }
     },
     sealed: (sequence) => {

@@ -1,6 +1,7 @@
 /**
- * What the node does about its failed replicas: it reports them to `NodeHealth`, tells their machines, and deletes the files that were
- * moved aside once a healthy copy exists. The controller decides who leads and when a replica is copied again.
+ * Handles this node's failed replicas: reports them to `NodeHealth`, notifies their state machines, and deletes the
+ * files that were moved aside once a healthy copy exists. The controller decides which replica leads and when a failed
+ * replica is rebuilt.
  */
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { ProblemKey } from "@chronik-effect/core/node/Problem.ts"
@@ -20,19 +21,25 @@ interface Place {
 
 const keyOf = ({ topic, partition }: Place): ProblemKey => ({ kind: "replica-failed", topic, partition })
 
-const REPLACED = "The replica is copied again as soon as the other replicas are healthy and can do without it."
-const ONLY_COPY = "This is the only copy, so it keeps serving what is readable. Restore the records from a backup."
+const REPLACED = "The replica will be rebuilt from the leader as soon as the other replicas are healthy and can do without it."
+const ONLY_COPY = "This is the only replica, so it keeps serving the records that are readable. Restore the others from a backup."
 
 const outlook = ({ kind }: ReplicaFailure, replicas: number): string => {
   if (replicas > 1) return REPLACED
   return kind === "broken" ? "The partition is offline until the node is restarted." : ONLY_COPY
 }
 
-/** The copy on this node is counted again, which needs every batch verified; or the partition has settled on other nodes. */
+/**
+ * Returns whether this node's replica is a full member again, which requires every batch to be verified, or the
+ * partition has finished moving to other nodes.
+ */
 const isReplaced = ({ replicas, adding, target }: PartitionImage, node: number): boolean =>
   replicas.includes(node) ? !adding.includes(node) : target.length === 0
 
-/** Since `at`, a reset, an unclean election or `cluster recover` has given up the replicas that the copy was to come from. */
+/**
+ * Returns whether a reset, an unclean election or `cluster recover` since `at` has dropped the replicas that this one
+ * was to be rebuilt from.
+ */
 const hasLostSource = ({ replicas, unclean, electedAt }: PartitionImage, node: number, at: number): boolean =>
   electedAt > at && (unclean || (replicas.length === 1 && replicas[0] === node))
 
@@ -48,10 +55,10 @@ export class FailedReplicas {
   readonly #node: number
   readonly #context: StoreContext
   readonly #health: ProblemList
-  /** By stream: failed replicas, and partitions whose files are kept. */
+  /** Failed replicas, and partitions whose old files are kept, by log id. */
   readonly #failed = new Map<number, Partition>()
   readonly #kept = new Map<number, Place>()
-  /** By stream: replicas that cannot be created. */
+  /** Replicas that cannot be created, by log id. */
   readonly #blocked = new Map<number, Place>()
 
   constructor(node: number, context: StoreContext, health: ProblemList) {
@@ -60,7 +67,7 @@ export class FailedReplicas {
     this.#health = health
   }
 
-  /** The failure of the partition's store has changed. */
+  /** Called when the failure state of the partition's store has changed. */
   changed(partition: Partition, replication: Replication | undefined): void {
     const { failure } = partition.store
     if (failure === undefined) this.#forget(partition)
@@ -78,11 +85,11 @@ export class FailedReplicas {
 
   block(stream: number, place: Place, { message: cause }: DiskError): void {
     this.#blocked.set(stream, place)
-    const message = `The replica cannot be created, because its old directory cannot be moved aside. ${cause} Correct the mount or the permissions, then restart the node.`
+    const message = `The replica cannot be created, because its old directory cannot be moved aside. ${cause} Fix the mount or ` + "the permissions, then restart the node."
     this.#health.report({ ...keyOf(place), message })
   }
 
-  /** The replica exists now, or no longer belongs on this node. */
+  /** Clears the problem once the replica exists or no longer belongs on this node. */
   unblock(stream: number): void {
     const place = this.#blocked.get(stream)
     if (place === undefined) return
@@ -90,7 +97,7 @@ export class FailedReplicas {
     if (!this.#failed.has(stream)) this.#health.clear(keyOf(place))
   }
 
-  /** After each change of the metadata, and once at the start. */
+  /** Called after each metadata change, and once at startup. */
   applied(image: MetadataImage): void {
     for (const partition of this.#failed.values()) if (partition.store.deleted) this.#forget(partition)
     for (const [stream, { topicId, partition }] of this.#blocked) {
@@ -99,7 +106,7 @@ export class FailedReplicas {
     for (const [stream, { at, path }] of this.#context.keptLogs) {
       const place = this.#kept.get(stream) ?? placeOf(image, stream)
       const placed = place && image.topicById(place.topicId)?.partitions[place.partition]
-      // A start applies an old image first, in which the failed replica is still counted.
+      // Startup first applies an old metadata image, in which the failed replica is still a full member.
       const isDone = image.offset >= at && (placed === undefined || isReplaced(placed, this.#node))
       if (place !== undefined) this.#keep(stream, place, path)
       if (place !== undefined && placed !== undefined && hasLostSource(placed, this.#node, at)) {
@@ -114,7 +121,7 @@ export class FailedReplicas {
   #keep(stream: number, place: Place, path: string): void {
     this.#kept.set(stream, place)
     if (this.#failed.has(stream) || this.#blocked.has(stream)) return
-    const message = `The replica failed and is being copied again from the leader. Its old files stay in ${path} until the copy is complete.`
+    const message = `The replica failed and is being rebuilt from the leader. Its old files stay in ${path} until the rebuild ` + "is complete."
     this.#health.report({ ...keyOf(place), message })
   }
 

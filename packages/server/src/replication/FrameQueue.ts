@@ -1,12 +1,13 @@
 /**
- * Frames of leaders elsewhere that cannot be taken yet, in the order of each partition.
+ * Queues append requests from remote leaders that cannot be accepted yet, preserving their order within each partition.
  *
- * They wait for one of two things. While the write-ahead log has no room nothing is taken. And while a good part of it is in use, frames
- * wait that only tell of what is committed elsewhere: nobody waits for a replica that catches up, and it must not fill the log
- * before the records that clients write here.
+ * A request waits for one of two reasons. While the write-ahead log is full, no request is accepted. While it is under
+ * pressure, requests that contain only committed records wait: no client is waiting for a replica that is catching up,
+ * so it must not fill the WAL ahead of the records that clients write to this node.
  *
- * Bounded: what is beyond `HELD_BYTES_MAX` is dropped as on a broken connection, and its leader sends it again. So are records while
- * the disk is full or stalled. Frames without records are still taken, because they tell what may be deleted.
+ * The queue is bounded. Requests beyond `HELD_BYTES_MAX` are dropped as if the connection had broken, and the leader
+ * resends them. Requests with records are also dropped while the disk is full or stalled. Requests without records are
+ * still accepted, because they say which data may be deleted.
  */
 import { ownedFrame } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { Frame } from "@chronik-effect/core/replication/Frame.ts"
@@ -18,17 +19,17 @@ import type { ReplicaWrites } from "./ReplicaWrites.ts"
 type PeerFrame = Frame<Uint8Array>
 
 export const HELD_BYTES_MAX = 64 * 1024 * 1024
-/** Of a frame without records. */
+/** The size charged for a request, excluding its records. */
 const FRAME_BYTES = 512
 
 export class FrameQueue {
-  /** By topic and partition; each has at least one. */
+  /** The queued requests, by topic and partition. No list is empty. */
   readonly #held = new Map<string, Array<PeerFrame>>()
   #heldBytes = 0
   readonly #wal: Wal["Service"]
   readonly #writes: ReplicaWrites
   readonly #stalls: Queue.Queue<void>
-  /** Takes a frame whose turn it is. */
+  /** Receives each request when it may proceed. */
   take: (frame: PeerFrame) => void = () => {}
 
   constructor(wal: Wal["Service"], writes: ReplicaWrites, stalls: Queue.Queue<void>) {
@@ -65,7 +66,7 @@ export class FrameQueue {
     return !isOld || !this.#wal.isPressed()
   }
 
-  /** One of each partition in turn, so that none waits for another one's history. */
+  /** Releases requests round-robin, so that no partition waits for another partition's backlog. */
   #resume(): void {
     for (let went = true; went; ) {
       went = false
@@ -81,14 +82,14 @@ export class FrameQueue {
     }
   }
 
-  /** Looks again whenever the log has got on. Ends with the log. */
+  /** Retries the queued requests whenever the WAL makes progress. Ends when the WAL fails. */
   readonly run: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() =>
     Effect.asVoid(
       supervise(
         {
-          name: "frames of leaders",
+          name: "replica append queue",
           part: "partitions",
-          waits: { queue: "a frame that must wait", deferred: "the log to get on" },
+          waits: { queue: "a delayed append request", deferred: "space in the write-ahead log" },
           restart: "always"
         },
         Effect.forever(

@@ -1,44 +1,48 @@
 /**
- * How much of what is committed already may be on its way to each replica that catches up.
+ * The catch-up throttle limits how much already committed data may be in flight to each follower that is catching up.
  *
- * A follower that was away lacks gigabytes, in many partitions at once. Its leader reads them from files in pieces of `PIECE_BYTES`, so
- * many a turn of the event loop that requests hardly feel it, and so many before the peer has confirmed some that neither
- * side keeps more of them than that. What is new is not counted: it is in memory, and somebody waits for it.
+ * A follower that was down can be gigabytes behind, in many partitions at once. The leader reads that data from files
+ * in chunks of `PIECE_BYTES`. It limits the chunks per event-loop tick, so that client requests are barely affected,
+ * and the unacknowledged chunks per peer, so that neither side buffers too much. New records are not counted: they are
+ * in memory, and clients are waiting for them.
  */
 import { nextRound } from "../io/Turn.ts"
 
-/** A log that is read for peers. */
+/** A log that is read on behalf of followers. */
 export interface HistoryReader {
-  /** Sent to the peer and not yet confirmed by it. */
+  /** Returns the bytes sent to the peer that it has not acknowledged yet. */
   readonly unconfirmedBytes: (peer: number) => number
-  /** It may be read for the peer again. */
+  /** Called when the log may be read for the peer again. */
   readonly readable: (peer: number) => void
 }
 
 export const PIECE_BYTES = 1024 * 1024
 const TURN_BYTES_MAX = 2 * PIECE_BYTES
-/** What a read counts for at least. The slower of two followers lacks a few committed records of every partition, all the time. */
+/**
+ * The minimum size charged for a read. The slower of two followers is always missing a few committed records in every
+ * partition.
+ */
 const READ_BYTES_MIN = 4 * 1024
 export const PEER_BYTES_MAX = 16 * PIECE_BYTES
 
 interface Peer {
-  /** Of whom something was read, with what was unconfirmed when somebody looked last. */
+  /** The logs that were read for this peer, each with its unacknowledged bytes at the last count. */
   readonly under: Map<HistoryReader, number>
   bytes: number
-  /** Longest first. Whoever is told to go on keeps his place until he has read. */
+  /** The waiting logs, longest wait first. A log that has been woken keeps its place until it has read. */
   readonly waiting: Set<HistoryReader>
-  /** Told in this turn, and not heard of since. */
+  /** The logs that were woken in this tick and have not called back since. */
   readonly told: Set<HistoryReader>
 }
 
 export class HistoryReads {
   readonly #peers = new Map<number, Peer>()
-  /** Who had a piece in this turn: one each, so that all get on. */
+  /** The logs that read a chunk in this tick. Each gets only one, so that all make progress. */
   readonly #served = new Set<HistoryReader>()
   #turnBytes = 0
   #isTurnEnding = false
 
-  /** False: not now; the reader is told when. */
+  /** Returns whether the reader may read now. If not, it is notified when it may. */
   mayRead(reader: HistoryReader, peer: number): boolean {
     const state = this.#peer(peer)
     if (this.#hasRoomFor(1) && !this.#served.has(reader) && state.bytes < PEER_BYTES_MAX) return true
@@ -47,7 +51,7 @@ export class HistoryReads {
     return false
   }
 
-  /** So much was read for the peer and leaves now. */
+  /** Records that `bytes` were read for the peer and are being sent. */
   wasRead(reader: HistoryReader, peer: number, bytes: number): void {
     const state = this.#peer(peer)
     state.waiting.delete(reader)
@@ -59,7 +63,7 @@ export class HistoryReads {
     this.#endTurn()
   }
 
-  /** Peers may have confirmed something, or were lost: who waits for that goes on. */
+  /** Wakes waiting readers after peers may have acknowledged data or disconnected. */
   look(): void {
     for (const [peer, state] of this.#peers) {
       if (state.waiting.size === 0) continue
@@ -68,7 +72,7 @@ export class HistoryReads {
     }
   }
 
-  /** The log is here no longer. */
+  /** Removes a log that is no longer on this node. */
   forget(reader: HistoryReader): void {
     for (const state of this.#peers.values()) {
       state.waiting.delete(reader)
@@ -78,7 +82,10 @@ export class HistoryReads {
     }
   }
 
-  /** As many as this turn has pieces for. Whoever had one is looked at when the turn is over: he would only ask again. */
+  /**
+   * Wakes as many readers as this tick has chunks for. A reader that already had its chunk waits until the tick ends,
+   * because it would only be denied again.
+   */
   #wake(state: Peer, peer: number): void {
     for (const reader of state.waiting) {
       if (!this.#hasRoomFor(state.told.size + 1)) break
@@ -110,7 +117,7 @@ export class HistoryReads {
       this.#served.clear()
       this.#turnBytes = 0
       for (const { waiting, told } of this.#peers.values()) {
-        // They had nothing to read.
+        // These readers were woken but had nothing to read.
         for (const reader of told) waiting.delete(reader)
         told.clear()
       }

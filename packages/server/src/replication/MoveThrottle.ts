@@ -1,23 +1,24 @@
 /**
- * Holds what this node copies to replicas that are being added to `leader.replication.throttled.rate`, and what it copies to each
- * peer to its part of that one's `follower.replication.throttled.rate`.
+ * The reassignment throttle. It limits what this node sends to replicas that are being added: in total to
+ * `leader.replication.throttled.rate`, and per peer to this node's share of that peer's
+ * `follower.replication.throttled.rate`.
  *
- * Replicas that count for a quorum are never held back: acks=all may be waiting for them. A piece is paid for after it was read, so
- * the rate holds on average and a batch of any size gets through.
+ * Replicas that count toward a quorum are never throttled, because acks=all may be waiting for them. A chunk is charged
+ * after it is read, so the rate holds on average and a batch of any size gets through.
  */
 import { TokenBucket } from "@chronik-effect/core/quota/TokenBucket.ts"
 import type { Alarm } from "../actor/Alarm.ts"
 import type { HistoryReader } from "./HistoryReads.ts"
 
-/** Readers that are held back ask again so much later: by then the rate or the replica's standing may be another one, too. */
+/** The delay before a throttled reader retries. By then the rate or the replica's membership may have changed too. */
 const PAUSE_MS = 100
-/** What may be saved up: more than a pause, which would otherwise cost rate. */
+/** The maximum burst. It must be longer than a pause, or pausing would lower the effective rate. */
 const BURST_SECONDS = 0.25
 
 export interface ThrottlePorts<R> {
   readonly nowMs: () => number
   readonly alarm: (ring: () => void) => Alarm
-  /** Undefined: no limit. */
+  /** Returns the total rate limit, or undefined if there is none. */
   readonly bytesPerSecond: () => number | undefined
   readonly bytesPerSecondTo: (peer: number) => number | undefined
   readonly isLearner: (reader: R, peer: number) => boolean
@@ -26,9 +27,9 @@ export interface ThrottlePorts<R> {
 export class MoveThrottle<R extends HistoryReader> {
   readonly #ports: ThrottlePorts<R>
   readonly #alarm: Alarm
-  /** Of the limits in force: by peer, and for all together. */
+  /** Token buckets for the active limits: one per peer, and one for the total. */
   readonly #buckets = new Map<number | "all", TokenBucket>()
-  /** With the peers for which each was held back. */
+  /** The throttled readers, each with the peers it was throttled for. */
   #held = new Map<R, Set<number>>()
 
   constructor(ports: ThrottlePorts<R>) {
@@ -40,7 +41,7 @@ export class MoveThrottle<R extends HistoryReader> {
     })
   }
 
-  /** True: not now; the reader is told when to ask again. */
+  /** Returns whether the reader is throttled. If so, it is notified when to retry. */
   holdsBack(reader: R, peer: number): boolean {
     if (!this.#ports.isLearner(reader, peer)) return false
     const { bytesPerSecond, bytesPerSecondTo, nowMs } = this.#ports

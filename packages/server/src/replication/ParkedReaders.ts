@@ -1,23 +1,23 @@
 /**
- * Who waits for bytes of one partition: readers of all records, who follow the high watermark, and readers of committed
- * ones, who follow the last stable offset.
+ * Tracks the delayed fetches of one partition. Readers of all records follow the high watermark, and readers of
+ * committed records follow the last stable offset.
  *
- * What became readable is counted when a watermark moves, from the index of the batches in the WAL, and only while somebody
- * waits: a partition without readers pays one comparison a commit.
+ * When a watermark advances, the newly readable bytes are counted from the index of batches in the WAL, but only while
+ * a reader is waiting. A partition without readers pays one comparison per commit.
  *
- * Who is woken when is decided in `core/purgatory`; what a woken reader does is its own business.
+ * `core/purgatory` decides which reader is woken and when.
  */
 import type { LogIndex } from "@chronik-effect/core/log/LogIndex.ts"
 import { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 
-/** One end of a log that readers follow. */
+/** A log position that readers follow: the high watermark or the last stable offset. */
 class FollowedEnd {
   readonly bytes = new ReadableBytes()
-  /** Everything below has been counted. */
+  /** The offset up to which bytes have been counted. */
   #countedTo = 0
 
   at(end: number): ReadableBytes {
-    // Nobody counted while nobody waited.
+    // Bytes were not counted while no reader was waiting.
     if (this.bytes.waiting === 0) this.#countedTo = end
     return this.bytes
   }
@@ -36,19 +36,19 @@ export class ParkedReaders {
   readonly #all = new FollowedEnd()
   #committed: FollowedEnd | undefined
 
-  /** Where a reader that has seen all below `end` parks. */
+  /** Returns the wait list for a reader that has seen everything below `end`. */
   at(end: number, committedOnly: boolean): ReadableBytes {
     if (!committedOnly) return this.#all.at(end)
     this.#committed ??= new FollowedEnd()
     return this.#committed.at(end)
   }
 
-  /** Readers that wait here now; one that names the partition twice counts twice. */
+  /** The number of waiting readers. A fetch that names the partition twice counts twice. */
   get waiting(): number {
     return this.#all.bytes.waiting + (this.#committed?.bytes.waiting ?? 0)
   }
 
-  /** The ends may have moved. */
+  /** Called when the watermarks may have moved. */
   moved(highWatermark: number, lastStableOffset: number, index: LogIndex): void {
     this.#all.moved(highWatermark, index)
     this.#committed?.moved(lastStableOffset, index)
@@ -60,7 +60,10 @@ export class ParkedReaders {
   }
 }
 
-/** Bytes of the batches in `[from, end)`; undefined when they are not all in the index, or the log went back. */
+/**
+ * Returns the size of the batches in `[from, end)`, or undefined if they are not all in the index or the log was
+ * truncated.
+ */
 const bytesBetween = (index: LogIndex, from: number, end: number): number | undefined => {
   if (end < from || index.size === 0 || from < index.firstOffset) return undefined
   let bytes = 0

@@ -1,20 +1,23 @@
 /**
- * One partition on this node: its mailbox, its log's state, and the fiber that appends to it.
+ * One partition on this node: its mailbox, its log state, and the fiber that appends to it.
  *
- * For each append it checks, assigns offsets, copies the batch into the commit ring and registers the waiter, without a
- * suspension in between: one serial section, so offsets are dense and the order in the WAL is the order of offsets. While
- * nothing waits, the section runs in the caller's turn. Otherwise (the ring has no room, a change of the log is under way)
- * appends go through the mailbox, and the fiber is the only one who takes from it. Nobody here ever waits for the disk.
+ * For each append, the partition validates the batch, assigns offsets, copies the batch into the commit ring and
+ * registers the waiter, all without suspending. Because of this serial section, offsets have no gaps and WAL order
+ * equals offset order. While nothing is queued, the section runs synchronously in the caller. Otherwise (the ring is
+ * full, or another log change is in progress), appends go through the mailbox, which only the fiber reads. Nothing here
+ * ever waits for the disk.
  *
- * The batch proposer reports what is durable (`durable`), which moves the high watermark, completes waiters in offset order
- * and wakes parked readers. Reads are plain calls on the state and need no message.
+ * The batch proposer reports durable offsets through `durable`, which advances the high watermark, completes waiters in
+ * offset order and wakes waiting readers. Reads are plain method calls and need no message.
  *
- * **With peers** a machine (`core/replication/Replica`) is in charge: it says whether this node leads, gives the offsets, and
- * says what is committed. On a node alone what is durable is committed, and there is no machine.
+ * **In a cluster**, a state machine (`core/replication/Replica`) decides whether this node is the leader, assigns
+ * offsets, and determines what is committed. A standalone node has no state machine, and everything durable is
+ * committed.
  *
- * An idle partition costs its state only: the fiber starts with the first append and there is no timer.
+ * An idle partition costs only its state: the fiber starts with the first append, and there is no timer.
  *
- * Not here: bytes on disk (`storage/log/PartitionStore`), what the replicas say to each other, Kafka's request shapes.
+ * Other modules handle the bytes on disk (`storage/log/PartitionStore`), the replication protocol and Kafka's request
+ * formats.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
@@ -36,26 +39,26 @@ import { PartitionTransactions } from "./PartitionTransactions.ts"
 import type { Pause } from "./Pause.ts"
 import { WaiterQueue } from "./WaiterQueue.ts"
 
-/** A change of the log other than an append (DeleteRecords, retention): runs on the fiber, between appends. */
+/** A log change other than an append (DeleteRecords, retention). It runs on the fiber, between appends. */
 export interface Control {
   readonly _tag: "Control"
   readonly run: Effect.Effect<void>
 }
 
-/** The machine in charge of a replicated partition, and the way to tell its shell of an append. */
+/** A replicated partition's handle to its state machine, and to the shell that must be notified of appends. */
 export interface Charge {
   readonly replica: Replica<Uint8Array>
-  /** Monotonic milliseconds, as the machine counts them. */
+  /** Returns the state machine's monotonic time in milliseconds. */
   readonly nowMs: () => number
-  /** Writes of the machine wait for room in the log: an append must not overtake them. */
+  /** Whether state machine writes are waiting for WAL space. An append must not overtake them. */
   readonly isHeldUp: () => boolean
-  /** Completes when they are in the log: before that its room is theirs. */
+  /** Completes when those writes are in the WAL. Until then, any free space is reserved for them. */
   readonly written: Effect.Effect<void>
-  /** The node is out of reach of the controller: another one may lead by now. */
+  /** Whether this node has lost contact with the controller, so that another node may be the leader by now. */
   readonly isCutOff: () => boolean
-  /** Another one may lead already, and know more of the producers than this one. */
+  /** Whether another node may already be the leader and have newer producer state than this one. */
   readonly isDoubted: () => boolean
-  /** While this node may take no appends, and may again soon. */
+  /** Holds appends while this node temporarily cannot accept them. */
   readonly pause: Pause
   readonly appended: () => void
 }
@@ -65,18 +68,18 @@ export interface PartitionParts {
   readonly topicId: string
   readonly partition: number
   readonly leaderEpoch: number
-  /** Counted replicas, in sync or not. */
+  /** The number of full replicas, in sync or not, excluding replicas that are being added. */
   readonly replicas: number
   readonly inSyncReplicas: number
-  /** One of the broker's own topics: clients may read it, not write it. */
+  /** Whether this is an internal topic, which clients may read but not write. */
   readonly internal: boolean
   readonly stream: number
   readonly store: PartitionStore
   readonly settings: TopicSettings
   readonly wal: Wal["Service"]
-  /** Monotonic microseconds. */
+  /** Returns the monotonic time in microseconds. */
   readonly nowMicros: () => number
-  /** Wall clock in milliseconds, for producer state. */
+  /** Returns the wall-clock time in milliseconds, for producer state. */
   readonly nowMillis: () => number
 }
 
@@ -86,7 +89,7 @@ export class Partition {
   readonly partition: number
   readonly stream: number
   readonly store: PartitionStore
-  /** The machine's own where there is one. */
+  /** The partition's watermarks. They belong to the state machine, if there is one. */
   watermarks: Watermarks
   readonly internal: boolean
   readonly transactions: PartitionTransactions
@@ -94,13 +97,16 @@ export class Partition {
   replicas: number
   inSyncReplicas: number
   settings: TopicSettings
-  /** This node leads it and knows what is committed, or does so no longer: for who lives where its leader is. */
+  /**
+   * Called when this node becomes the leader and has committed its epoch, and when it stops leading. Used by components
+   * that run on the partition's leader.
+   */
   onLeadership: () => void = () => {}
-  /** What was appended and read since the start of the process, for metrics. */
+  /** Totals since the process started, for metrics. */
   appendedBytes = 0
   appendedRecords = 0
   readBytes = 0
-  /** From being named leader until what is committed was known, the last time. */
+  /** The duration of the last takeover, from being named leader until the epoch was committed. */
   takeoverMicros = 0
 
   readonly #wal: Wal["Service"]
@@ -108,24 +114,27 @@ export class Partition {
   readonly #nowMillis: () => number
   readonly #returning = new ReturningBatches()
   readonly #waiters = new WaiterQueue()
-  /** With a machine: those of acks=1, who wait for this node's disk only. */
+  /** With a state machine, the acks=1 appends, which wait only for this node's disk. */
   readonly #local = new WaiterQueue()
   #charge: Charge | undefined
-  /** The next append waits for the end of `Charge.pause`, not for room. */
+  /** Whether the next append is waiting for `Charge.pause` to end, as opposed to waiting for space. */
   #isPaused = false
-  /** Who waits until a majority has let go of records. */
+  /** DeleteRecords requests that are waiting for a majority to advance the log start offset. */
   #starts: Array<{ readonly offset: number; readonly held: Deferred.Deferred<number, AppendFailed> }> = []
   #namedMicros = 0
-  /** The epoch that is led here is committed (replication rule 23). */
+  /** Whether the epoch that this node leads is committed (replication rule 23). */
   #epochCommitted = true
   #readers: ParkedReaders | undefined
   #mailbox: Queue.Queue<Append | Control> | undefined
-  /** Messages in the mailbox or taken from it and not yet done: while there are any, every further one goes behind them. */
+  /**
+   * The number of messages that are in the mailbox or still being processed. While it is not 0, new messages queue
+   * behind them.
+   */
   #queued = 0
   #batch: ReadonlyArray<Append | Control> = []
   #taken = 0
   #run: ((start: Effect.Effect<unknown, never, Scope.Scope>) => void) | undefined
-  /** Why nothing can be appended any more, or NONE. */
+  /** The reason why the partition no longer accepts appends, or NONE. */
   #closed: ErrorCode = ErrorCode.NONE
 
   constructor(parts: PartitionParts, run: (start: Effect.Effect<unknown, never, Scope.Scope>) => void) {
@@ -143,7 +152,7 @@ export class Partition {
     this.#nowMicros = parts.nowMicros
     this.#nowMillis = parts.nowMillis
     this.#run = run
-    // Recovery has verified every batch below the log end on this node's disk, which is the whole quorum.
+    // Recovery has verified every batch below the log end on this node's disk, and this node is the whole quorum.
     this.watermarks = new Watermarks(parts.store.logStartOffset, parts.store.logEndOffset, parts.store.logEndOffset)
     this.transactions = new PartitionTransactions(parts.store.producers)
     this.transactions.settle(this.watermarks)
@@ -161,42 +170,48 @@ export class Partition {
   get logEndOffset(): number {
     return this.watermarks.logEndOffset
   }
-  /** Below it every replica has the log. */
+  /** The offset below which every replica has the log. */
   get heldByAll(): number {
     return this.#charge === undefined ? Number.POSITIVE_INFINITY : this.#charge.replica.heldByAll
   }
-  /** NONE while the partition serves; otherwise the code that every append gets. */
+  /** NONE while the partition is serving; otherwise the error code that every append gets. */
   get closedWith(): ErrorCode {
     return this.#closed
   }
-  /** This node leads it: only then it takes records. */
+  /** Whether this node is the leader. Only the leader accepts records. */
   get leads(): boolean {
     return this.#charge === undefined || this.#charge.replica.role === "leader"
   }
   /**
-   * Another node leads it, and what is committed can be read here as well (KIP-392). Not while this node is out of reach of the
-   * cluster: its readers would wait for records that others have long since.
+   * Whether this node is a follower that can serve committed records (KIP-392). False while it is isolated from the
+   * cluster, because its readers would wait for records that other replicas have long had.
    */
   get follows(): boolean {
     return this.#charge?.replica.role === "follower" && !this.isCutOff
   }
-  /** The epoch that the cluster is in, as far as it is known here, whoever leads. */
+  /** The latest leader epoch known on this node, regardless of which node leads. */
   get epoch(): number {
     return Math.max(this.leaderEpoch, this.#charge?.replica.epoch ?? -1)
   }
-  /** Out of reach of the controller for a session: another node may lead it, and know better. */
+  /**
+   * Whether the controller has been unreachable for a session timeout. Another node may then be the leader and have
+   * newer state.
+   */
   get isCutOff(): boolean {
     return this.#charge?.isCutOff() === true
   }
-  /** Of a leader: up to where a follower has the same log, durably; -1 when that is not known. */
+  /** On the leader, returns the offset up to which a follower durably has the same log, or -1 if that is unknown. */
   heldBy(node: number): number {
     return this.#charge?.replica.progress(node)?.match?.offset ?? -1
   }
-  /** What was committed under earlier leaders is known to be: the end of the log may be told, and coordinators may load it. */
+  /**
+   * Whether this leader knows everything that earlier leaders committed. Only then may it report the log end offset,
+   * and may coordinators load the log.
+   */
   get isSettled(): boolean {
     return this.#epochCommitted
   }
-  /** Too few replicas are in sync for acks=all. A topic cannot ask for more replicas than it has. */
+  /** Whether too few replicas are in sync for acks=all. The minimum is capped at the topic's replication factor. */
   get lacksReplicas(): boolean {
     if (this.#charge !== undefined) return this.#charge.replica.refusal(true) === "not-enough-replicas"
     return this.inSyncReplicas < Math.min(this.settings.minInsyncReplicas, this.replicas)
@@ -206,11 +221,11 @@ export class Partition {
   }
 
   /**
-   * Appends now if nobody is before it and the ring has room, else behind what the mailbox holds. Order of calls is order
-   * of offsets.
+   * Appends immediately if nothing is queued and the ring has space; otherwise queues the append in the mailbox.
+   * Offsets are assigned in call order.
    *
-   * The serial section needs no suspension, so an empty mailbox need not be waited for: the batch is copied while it is hot
-   * in the cache, and a turn of the loop and a wake-up of the fiber are saved for each append.
+   * The serial section never suspends, so an empty mailbox can be bypassed. The batch is then copied while it is hot in
+   * the CPU cache, and each append saves an event-loop tick and a fiber wake-up.
    */
   append(message: Append): void {
     if (this.#closed !== ErrorCode.NONE) return refuse(message, this.#closed)
@@ -226,18 +241,18 @@ export class Partition {
     }
   }
 
-  /** Code of this partition threw, so its state cannot be trusted: the replica fails. */
+  /** Fails the replica after this partition's code has thrown, because its state can no longer be trusted. */
   broke(defect: unknown): void {
     const stack = defect instanceof Error ? defect.stack : undefined
     if (stack !== undefined) this.store.context.report(`Internal error in ${this.topic}-${this.partition}: ${stack}`)
     this.store.fail(brokenBy(defect))
-    // With peers clients are sent to the next leader instead.
+    // In a cluster, clients are sent to the next leader instead.
     if (this.#charge === undefined) this.close(ErrorCode.KAFKA_STORAGE_ERROR)
   }
 
   /**
-   * Appends one batch built by the broker itself. Completes with its base offset when it is committed. Of a batch that belongs to a
-   * transaction, a marker too, `transactionVersion` is the version of that.
+   * Appends a batch that the broker itself built, and completes with its base offset once it is committed. For a
+   * transactional batch or a transaction marker, `transactionVersion` is the transaction's version.
    */
   readonly appendBatch = (batch: Uint8Array, transactionVersion = -1): Effect.Effect<number, AppendFailed> =>
     Effect.suspend(() => {
@@ -249,7 +264,7 @@ export class Partition {
       return waiter.await
     })
 
-  /** The producer's batch is refused for a moment: what it has sent behind it must not come first. */
+  /** Records that a producer's batch was temporarily rejected, so that the batches sent after it cannot overtake it. */
   putOff(batch: Uint8Array, start = 0): void {
     const id = producerId(batch, start)
     if (id !== NO_PRODUCER_ID && this.store.producers.epochOf(id) < 0)
@@ -261,13 +276,13 @@ export class Partition {
     if (this.#closed === ErrorCode.NONE) this.#offer({ _tag: "Control", run: change })
   }
 
-  /** Whole batches from the one that contains `offset`, below `endOffset`. */
+  /** Reads whole batches, from the batch that contains `offset` up to `endOffset` (exclusive). */
   read(offset: number, endOffset: number, maxBytes: number, minOneBatch: boolean): Read {
-    assert(endOffset <= this.highWatermark, "a reader must not see beyond the high watermark")
+    assert(endOffset <= this.highWatermark, "a reader must not read beyond the high watermark")
     return this.store.read(offset, endOffset, maxBytes, minOneBatch)
   }
 
-  /** Everything below `endOffset` is durable here, and with a replica set of one that is the quorum. */
+  /** Called when everything below `endOffset` is durable on this node. With a single replica, that is the quorum. */
   durable(endOffset: number): void {
     try {
       if (this.watermarks.committed(endOffset)) this.committed(this.watermarks.highWatermark)
@@ -276,17 +291,17 @@ export class Partition {
     }
   }
 
-  // --- with a machine
+  // --- replicated partitions
 
-  /** From now on the machine decides. Before anything is appended. */
+  /** Hands control to the state machine. Call it before the first append. */
   putInCharge(charge: Charge): void {
-    assert(this.#charge === undefined, "a partition has one machine")
+    assert(this.#charge === undefined, "a partition must have only one state machine")
     this.#charge = charge
     this.#epochCommitted = false
     this.watermarks = charge.replica.watermarks
   }
 
-  /** The high watermark is at `offset`. */
+  /** Called when the high watermark has advanced to `offset`. */
   committed(offset: number): void {
     this.transactions.settle(this.watermarks)
     const short = this.#charge?.replica.lacksReplicas === true
@@ -294,7 +309,7 @@ export class Partition {
     this.#readers?.moved(offset, this.watermarks.lastStableOffset, this.store.index)
   }
 
-  /** This node's own disk has more of the log. */
+  /** Called when more of the log is durable on this node's own disk. */
   durableHere(): void {
     try {
       if (this.#local.size > 0) this.#local.completeBelow(this.#charge!.replica.durablePosition.offset)
@@ -317,7 +332,7 @@ export class Partition {
     this.onLeadership()
   }
 
-  /** Rule 5: whoever waits in the epoch that ends is told before anything of the next one happens. */
+  /** Fails everything that waits in the epoch that is ending, before anything happens in the next epoch (rule 5). */
   leftEpoch(): void {
     const led = this.#epochCommitted
     this.#epochCommitted = false
@@ -331,15 +346,15 @@ export class Partition {
     if (led) this.onLeadership()
   }
 
-  /** The hand-over for which appends waited is given up. */
+  /** Resumes appends after the leadership transfer that they were waiting for has been abandoned. */
   goOn(): void {
     this.#charge?.pause.look()
   }
 
-  /** Records below `offset` are no longer served. */
+  /** Advances the log start offset. Records below `offset` are no longer served. */
   startAt(offset: number): void {
     if (this.#charge !== undefined) {
-      // Followers take their log start from the leader; the machine writes both.
+      // Followers get their log start offset from the leader. The state machine writes it in both roles.
       if (this.leads && offset > this.logStartOffset) this.#charge.replica.startAt(this.#charge.nowMs(), offset)
       return this.#charge.appended()
     }
@@ -349,8 +364,8 @@ export class Partition {
   }
 
   /**
-   * DeleteRecords: nothing below `offset`, which must not lie beyond the high watermark, is served from now on. Completes
-   * with the log start when a crash can no longer bring the records back.
+   * Handles DeleteRecords: stops serving records below `offset`, which must not exceed the high watermark. Completes
+   * with the log start offset once a crash can no longer bring the records back.
    */
   deleteRecords(offset: number): Effect.Effect<number, AppendFailed | WalFailed> {
     return Effect.suspend(() => {
@@ -361,7 +376,7 @@ export class Partition {
     })
   }
 
-  /** Once a majority has it no fail-over brings the records back. */
+  /** Waits until a majority has the new log start offset. After that, no failover can bring the records back. */
   #startHeld(replica: Replica<Uint8Array>, offset: number): Effect.Effect<number, AppendFailed> {
     if (replica.heldStartOffset >= offset) return Effect.succeed(this.logStartOffset)
     const held = Deferred.makeUnsafe<number, AppendFailed>()
@@ -369,7 +384,7 @@ export class Partition {
     return Deferred.await(held)
   }
 
-  /** A majority has let go of what lies below `offset`. */
+  /** Called when a majority has advanced its log start to `offset`. */
   logStartHeld(offset: number): void {
     const done = this.#starts.filter((start) => start.offset <= offset)
     this.#starts = this.#starts.filter((start) => start.offset > offset)
@@ -388,30 +403,30 @@ export class Partition {
       yield* this.#wal.room
     }
     const start = this.logStartOffset
-    // Also where nothing moved: the request that moved it may not have been answered yet.
+    // Wait even if the log start did not move: the request that moved it may not have completed yet.
     yield* this.#wal.flushed
     return start
   })
 
-  /** Where a reader parks that has looked at everything which may be read now. */
+  /** Returns the wait list for a reader that has read everything that is currently readable. */
   readable(committedOnly: boolean): ReadableBytes {
     this.#readers ??= new ParkedReaders()
     return this.#readers.at(committedOnly ? this.lastStableOffset : this.highWatermark, committedOnly)
   }
 
-  /** Fetches that wait for this partition. */
+  /** The number of fetches that are waiting for this partition. */
   get parkedReaders(): number {
     return this.#readers?.waiting ?? 0
   }
 
-  /** Something other than new records has happened that readers must look at. */
+  /** Wakes all readers after a change other than new records. */
   wakeReaders(): void {
     this.#readers?.wakeAll()
   }
 
-  /** Refuses everything from now on, and fails what waits: on deletion, shutdown, a failed disk. */
+  /** Fails everything that is waiting and rejects all further appends. Used on deletion, shutdown and disk failure. */
   close(errorCode: ErrorCode): void {
-    assert(errorCode !== ErrorCode.NONE, "a partition closes with an error")
+    assert(errorCode !== ErrorCode.NONE, "a partition must be closed with an error code")
     if (this.#closed !== ErrorCode.NONE) return
     this.#closed = errorCode
     this.#refuseTaken(errorCode)
@@ -421,7 +436,7 @@ export class Partition {
         if (message._tag === "Append") refuse(message, errorCode)
         this.#queued--
       }
-      // Its fiber would wait for the next message as long as the node lives, one for each deleted partition.
+      // Otherwise each deleted partition would leave a fiber that waits for messages until the node stops.
       Queue.shutdownUnsafe(this.#mailbox)
     }
     this.#waiters.failAll(errorCode)
@@ -443,7 +458,7 @@ export class Partition {
       {
         name: `partition ${this.topic}-${this.partition}`,
         part: "partitions",
-        waits: { queue: "appends", deferred: "room in the log" },
+        waits: { queue: "appends", deferred: "space in the write-ahead log" },
         mailbox: () => this.#queued,
         restart: "never",
         onDown: (cause) => this.#died(cause)
@@ -453,7 +468,10 @@ export class Partition {
     this.#run!(fiber)
   }
 
-  /** The log may have room while a machine's older writes still wait for their turn: to look at the room alone would be to spin. */
+  /**
+   * Waits until the next append can proceed. The WAL may have space while older state machine writes are still queued,
+   * so waiting only for space would spin.
+   */
   readonly #room = Effect.suspend(() => (this.#charge?.isHeldUp() ? this.#charge.written : this.#wal.room))
 
   readonly #loop = Effect.fnUntraced(
@@ -477,7 +495,10 @@ export class Partition {
     }
   )
 
-  /** Only the append that threw gets an error that clients do not retry. A failed WAL is no fault of this replica. */
+  /**
+   * Handles the fiber's failure. Only the append that threw gets a non-retriable error. A WAL failure does not mark
+   * this replica as failed.
+   */
   #died(cause: Cause.Cause<unknown>): void {
     const message = this.#batch[this.#taken++]
     if (message?._tag === "Append") refuse(message, ErrorCode.UNKNOWN_SERVER_ERROR)
@@ -495,7 +516,7 @@ export class Partition {
     this.#batch = []
   }
 
-  /** The serial section. False when the ring has no room: the same message is tried again. */
+  /** Runs the serial section. Returns false if the ring is full, in which case the same message is retried. */
   #appendNow(message: Append, nowMicros: number): boolean {
     const { bytes, start, end } = message
     if (this.#closed !== ErrorCode.NONE) return refused(message, this.#closed)
@@ -521,7 +542,7 @@ export class Partition {
       const appended = charge.replica.append(charge.nowMs(), endOffset - baseOffset, length, message.acks === -1)
       assert(
         appended._tag === "Appended" && appended.baseOffset === baseOffset && appended.sequence === news,
-        "the machine appends what the log has room for"
+        "the state machine must accept the batch that was written to the log"
       )
       charge.appended()
     }
@@ -542,7 +563,10 @@ export class Partition {
     return true
   }
 
-  /** Whether the batch is refused for what its producer has sent before, or a retry: then it is not appended. */
+  /**
+   * Checks the batch against its producer's state. Returns true if it was rejected or is a duplicate, in which case it
+   * is not appended.
+   */
   #answersProducer(message: Append): boolean {
     const { bytes, start, coordinatorVersion } = message
     let errorCode: ErrorCode
@@ -561,12 +585,13 @@ export class Partition {
         errorCode = ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
     }
     if (errorCode === ErrorCode.NONE) return false
-    // Many a client gives up for ever at such an answer, so it must not come from one that has missed what was sent to the next leader.
+    // Many clients treat these errors as fatal, so a node must not return them if it may have missed batches sent to a
+    // newer leader.
     const isKnown = coordinatorVersion >= 0 || this.#charge?.isDoubted() !== true
     return refused(message, isKnown ? errorCode : ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
-  /** It may perhaps be taken in a moment: see `Pause`. */
+  /** Returns whether the append should wait, because it may be accepted shortly. See `Pause`. */
   #mustWait({ replica, isCutOff, pause }: Charge, { acks, isOwn }: Append): boolean {
     const reason = replica.refusal(acks === -1)
     const isPaused = reason === "parked" || (reason === undefined && isCutOff() && this.#wal.problem() === undefined)
@@ -585,7 +610,10 @@ export class Partition {
     return reason === undefined ? ErrorCode.NOT_LEADER_OR_FOLLOWER : REFUSALS[reason]
   }
 
-  /** A retry of a batch that is held: it completes where the original does, which may still be on its way to the disk. */
+  /**
+   * Handles a retry of a batch that is already in the log. It completes with the original, which may not be durable
+   * yet.
+   */
   #answerDuplicate(message: Append, baseOffset: number, endOffset: number): boolean {
     message.baseOffset = baseOffset
     message.endOffset = endOffset
@@ -593,7 +621,7 @@ export class Partition {
     if (this.settings.timestampType === "LogAppendTime") {
       const time = storedTime(this.store, baseOffset, endOffset)
       if (typeof time !== "number") {
-        // What is in files is committed: nothing but the time is waited for.
+        // Data in segment files is committed, so only the timestamp lookup has to be awaited.
         const answered = Effect.map(time, (found) => {
           message.storedTime = found
           message.waiter.appended(message, ErrorCode.NONE)
@@ -610,8 +638,8 @@ export class Partition {
 }
 
 /**
- * The log's time of the batch at `baseOffset`, at once or when it was read; -1 when it is gone. A damaged file is no reason to
- * refuse what is stored: its readers are told.
+ * Returns the log append time of the batch at `baseOffset`, directly or through a disk read, or -1 if the batch is
+ * gone. A damaged file is no reason to reject a batch that is already stored; the damage is reported to readers.
  */
 const storedTime = (store: PartitionStore, baseOffset: number, endOffset: number): number | Effect.Effect<number> => {
   const inWal = store.index.exactly(baseOffset)
@@ -633,7 +661,7 @@ const timeIn = (read: Read): number => {
 }
 
 const REFUSALS = {
-  // It has waited long enough: the client looks for the new leader.
+  // The append has waited long enough, so the client should look for the new leader.
   parked: ErrorCode.NOT_LEADER_OR_FOLLOWER,
   "not-enough-replicas": ErrorCode.NOT_ENOUGH_REPLICAS
 } as const

@@ -1,8 +1,9 @@
 /**
- * What stands behind the machine of one replica: its log in storage, and its partition with those who wait for it.
+ * Connects one replica's state machine to its log in storage and to its partition's waiters.
  *
- * The machine's writes become frames of the WAL and changes of the `PartitionStore`, in one step each. Frames for followers are
- * read from the store as they lie there: slices of the commit ring or of files, leased until they have left.
+ * Each state machine write becomes WAL records and a change to the `PartitionStore` in a single step. Append requests
+ * for followers use the stored bytes without copying: slices of the commit ring or of files, leased until they have
+ * been sent.
  */
 import { unreachable } from "@chronik-effect/core/base/Assert.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
@@ -42,29 +43,29 @@ export interface ReplicaParts {
   readonly writes: ReplicaWrites
   readonly nowMillis: () => number
   readonly runFork: (effect: Effect.Effect<void>) => void
-  /** What could not be read for the peer at once is at hand. */
+  /** Called when data that could not be read for the peer immediately is available. */
   readonly readable: (replica: PartitionReplica, peer: number) => void
   readonly history: HistoryReads
   readonly saved?: SavedRecords
-  /** Another replica of the partition is out of sync or out of reach. */
+  /** Whether another replica of the partition is out of sync or unreachable. */
   readonly isDegraded?: (partition: Partition) => boolean
   readonly throttle?: MoveThrottle<PartitionReplica>
-  /** Sent to the peer by this replica's machine, and not yet confirmed. */
+  /** Returns the bytes that this replica's state machine has sent to the peer and that are not yet acknowledged. */
   readonly unconfirmedBytes: (replica: PartitionReplica, peer: number) => number
   readonly drop: (partition: Partition, at: number) => void
   readonly recorder: Recorder
 }
 
-/** One read from the disk for a peer that is far behind. */
+/** One disk read for a peer that is far behind. */
 interface WarmRead {
   readonly from: number
   readonly read: Read | undefined
 }
 
-/** A read that failed is tried again after so long. */
+/** The delay before a failed read is retried. */
 const READ_AGAIN_MS = 1_000
 
-/** Between two notes of the high watermark while a replica is missing. */
+/** The minimum interval between high watermark records while a replica is missing. */
 const NOTE_MS = 100
 
 const NOTHING: LogRead<Uint8Array> = { batches: [], bytes: 0 }
@@ -73,13 +74,13 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   readonly partition: Partition
   readonly #store: PartitionStore
   readonly #parts: ReplicaParts
-  /** By peer. */
+  /** Disk reads in progress or ready, by peer. */
   readonly #warm = new Map<number, WarmRead>()
-  /** By peer: where the last read from the store began. */
+  /** The offset at which the last read from the store started, by peer. */
   readonly #readFrom = new Map<number, number>()
-  /** By peer: the last read error that was logged. */
+  /** The last read error that was logged, by peer. */
   readonly #readErrors = new Map<number, string>()
-  /** A write threw: later ones must not reach the log without it. */
+  /** Whether a write has thrown. Later writes must not reach the log without it. */
   #isBroken = false
   #notedMicros = Number.NEGATIVE_INFINITY
 
@@ -100,11 +101,14 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       taken = this.#appendNext(write, sequence)
       if (taken > 0 && batches[taken - 1]!.endOffset === write.endOffset) return
     }
-    // The rest may have to wait, and its bytes are only lent.
+    // The remaining batches may have to wait, and their bytes are only borrowed, so copy them.
     this.#put(sequence, { ...write, batches: ownedBatches(batches.slice(taken)) })
   }
 
-  /** Of a replica that leaves while it waits only a promise is written: behind a checkpoint, a start would take the rest for the next log. */
+  /**
+   * Queues a write. If the replica is removed while the write waits, only a promise is still written: after a
+   * checkpoint, recovery would attribute any other write to the replica's next log.
+   */
   #put(sequence: number, write: ReplicaWrite<Uint8Array>): void {
     const store = this.#store
     const attempt = this.#attempt(sequence, write)
@@ -120,7 +124,10 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     })
   }
 
-  /** What nearly every write is: batches that continue the log as it stands. Answers how many did so, and found room. */
+  /**
+   * The fast path for nearly every write: appends batches that continue the log. Returns how many batches did so and
+   * found space.
+   */
   #appendNext(
     { batches, endOffset }: Extract<ReplicaWrite<Uint8Array>, { _tag: "Batches" }>,
     sequence: number
@@ -134,7 +141,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     return taken
   }
 
-  /** Each step may be done again: what is there already is not written twice. */
+  /** Returns a retryable attempt for the write. A retry does not repeat the steps that have already been written. */
   #attempt(sequence: number, write: ReplicaWrite<Uint8Array>): Attempt {
     const store = this.#store
     switch (write._tag) {
@@ -171,12 +178,16 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     }
   }
 
-  /** Offsets that no batch covers were compacted: storage knows no gaps, so batches without records stand for them. */
+  /**
+   * Returns an attempt to append the batches. Offsets that no batch covers were compacted away; storage does not allow
+   * gaps, so empty batches fill them.
+   */
   #append(batches: ReadonlyArray<Batch<Uint8Array>>, endOffset: number, sequence: number): Attempt {
     let dense: ReadonlyArray<Batch<Uint8Array>> | undefined
     let next = 0
     return () => {
-      // Now, and not when the machine wrote it: what it wrote before may have waited for room.
+      // Compute this now and not when the state machine emitted the write, because earlier writes may have been waiting
+      // for space.
       dense ??= withoutGaps(this.#store, batches, endOffset)
       for (; next < dense.length; next++) {
         if (!this.#appendOne(dense[next]!, next === dense.length - 1 ? sequence : 0)) return false
@@ -185,14 +196,17 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     }
   }
 
-  /** A cut inside of what was compacted takes the whole batch that stood for it: the part before the cut comes back. */
+  /**
+   * Truncates the log. Truncating within a compacted range removes its whole filler batch, so the part before the
+   * truncation point is appended again.
+   */
   #truncate({ epoch, offset }: Point): boolean {
     const store = this.#store
     if (!store.truncateTo(offset, epoch)) return false
     return store.logEndOffset >= offset || this.#appendOne(filler(store.logEndOffset, offset, epoch), 0)
   }
 
-  /** As the leader's log has it: offsets and epoch are in the bytes. */
+  /** Appends a batch exactly as it is in the leader's log. Its bytes already contain the offsets and the epoch. */
   #appendOne({ baseOffset, endOffset, data }: Batch<Uint8Array>, news: number): boolean {
     const { nowMillis, recorder } = this.#parts
     const address = this.#store.append(data, 0, data.length, baseOffset, partitionLeaderEpoch(data, 0), news)
@@ -211,7 +225,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     return this.#store.noteLogStart()
   }
 
-  /** The log is dropped and begins at `to`. */
+  /** Drops the whole log and restarts it at `to`. */
   #reset(to: Point, unclean: boolean, state: Uint8Array | undefined): boolean {
     const store = this.#store
     if (!store.truncateTo(store.logStartOffset)) return false
@@ -224,7 +238,10 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     return true
   }
 
-  /** The reset does not wait for room, because it may be what frees the disk. Only a crash before the next settling loses the state. */
+  /**
+   * Saves the producer state. The reset does not wait for disk space, because it may be what frees that space. If
+   * saving fails, the state is lost only by a crash before the next flush.
+   */
   #saveProducers(): void {
     try {
       saveGivenProducers(this.#store)
@@ -232,7 +249,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       if (!(error instanceof DiskError)) throw error
       const { topic, partition } = this.partition
       this.#store.context.report(
-        `Cannot save the producer state of ${topic}-${partition}. ${error.message} If the node crashes before it has room again, retries of records below offset ${this.#store.logStartOffset} may be stored twice.`
+        `Cannot save the producer state of ${topic}-${partition}. ${error.message} If the node crashes before ` + `disk space is available again, retries of records below offset ${this.#store.logStartOffset} may be ` + "stored twice."
       )
     }
   }
@@ -243,7 +260,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
 
   // --- reads for followers
 
-  /** Everything is sent as a tail: settled files are read like the rest. */
+  /** Returns 0, so the whole log is sent as a tail: flushed segment files are read in the same way as the rest. */
   tailOffset(): number {
     return 0
   }
@@ -263,7 +280,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     if (isHistory && (throttle?.holdsBack(this, node) || !history.mayRead(this, node))) return undefined
     const newest = isHistory ? undefined : this.#newest(from, limit)
     if (newest !== undefined) return newest
-    // A follower rejects a damaged batch, so the leader checks what it has to send a second time.
+    // A follower rejects a damaged batch, so the leader verifies data that it has to resend.
     const isRepeated = from <= (this.#readFrom.get(node) ?? -1)
     this.#readFrom.set(node, from)
     const read = this.#readNow(from, limit, Math.min(plan.maxBytes, PIECE_BYTES), isHistory || isRepeated)
@@ -276,7 +293,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     }
     if (isHistory) throttle?.wasRead(this, node, read.bytes)
     if (read.bytes > 0) return logRead(read, limit)
-    // What the machine has is still on its way into the store.
+    // The state machine has records that have not reached the store yet.
     release(read)
     this.#parts.writes.put(() => {
       this.#parts.readable(this, node)
@@ -285,7 +302,10 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     return undefined
   }
 
-  /** What the disk refuses or has damaged is left to `#fetch`, which says so and tries again: the caller is the turn of all replicas. */
+  /**
+   * Reads without waiting. Disk errors and damage are left to `#fetch`, which logs them and retries, because throwing
+   * here would abort the tick for all replicas.
+   */
   #readNow(offset: number, endOffset: number, maxBytes: number, verifiesAll: boolean): Read {
     try {
       return this.#store.read(offset, endOffset, maxBytes, true, verifiesAll)
@@ -297,7 +317,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     }
   }
 
-  /** What a follower nearly always lacks: the one batch that was appended last, which lies in the ring. */
+  /** The fast path for what a follower nearly always needs: only the most recent batch, which is still in the ring. */
   #newest(baseOffset: number, endOffset: number): LogRead<Uint8Array> | undefined {
     const { index } = this.#store
     const i = index.size - 1
@@ -319,8 +339,9 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   }
 
   /**
-   * `isAwaited`: the replica still leads here. Nobody else asks for what could not be read: the log may have been cut or compacted
-   * meanwhile, and on a quiet partition a follower would wait for the rest of it until something is written.
+   * Reads from disk for a follower. `isAwaited` says whether this replica is still the leader. A failed read must be
+   * retried here because nothing else will retry it: the log may have been truncated or compacted meanwhile, and on an
+   * idle partition the follower would wait for the rest until the next write.
    */
   #fetch({ from, node }: SendPlan, cold: NonNullable<Read["cold"]>, isAwaited: () => boolean): void {
     const { runFork, readable } = this.#parts
@@ -334,7 +355,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       Effect.suspend(() => {
         const error = Cause.squash(cause)
         const reason = error instanceof StorageError ? error.message : Cause.pretty(cause)
-        const line = `${topic}-${partition} cannot be read for node ${node} at offset ${from}; it is tried again. ${reason}`
+        const line = `Cannot read ${topic}-${partition} at offset ${from} for node ${node}; retrying. ${reason}`
         if (this.#readErrors.get(node) !== line) this.#store.context.report(line)
         this.#readErrors.set(node, line)
         return Effect.andThen(Effect.sleep(READ_AGAIN_MS), tryAgain)
@@ -355,7 +376,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     )
   }
 
-  /** What was read for followers that this replica has no more. */
+  /** Releases the reads for followers, once this replica no longer leads. */
   #forgetReads(): void {
     for (const { read } of this.#warm.values()) if (read !== undefined) release(read)
     this.#warm.clear()
@@ -364,8 +385,8 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   }
 
   /**
-   * What producers had done before the log start: those who wrote later are known from what they wrote, so the state of now, cut
-   * there, has all that is needed.
+   * Returns the producer state as of the log start offset. The follower learns about later writes from the records
+   * themselves, so the current state truncated to the log start is sufficient.
    */
   startState(): Uint8Array | undefined {
     const { producers, logStartOffset } = this.#store
@@ -376,14 +397,17 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     return state.encode()
   }
 
-  // --- what became true
+  // --- events from the state machine
 
   committed(offset: number): void {
     this.partition.committed(offset)
     if (this.#parts.isDegraded?.(this.partition) === true) this.#noteCommitted()
   }
 
-  /** What a bare majority has committed is lost if one of them is restored from a snapshot. After a restart only this note proves the loss. */
+  /**
+   * Writes the high watermark to the WAL. Records committed by a bare majority are lost if one of its members is
+   * restored from a snapshot. After a restart, only this WAL record can prove the loss.
+   */
   #noteCommitted(): void {
     const nowMicros = monotonicMicros()
     const { highWatermark } = this.partition
@@ -456,7 +480,7 @@ const release = (read: Read): void => {
   for (const lease of read.leases) lease.release()
 }
 
-/** The batches of a read, each by itself, up to `limit`. */
+/** Splits a read into individual batches, up to `limit`. */
 const logRead = (read: Read, limit: number): LogRead<Uint8Array> => {
   const batches: Array<Batch<Uint8Array>> = []
   let bytes = 0
@@ -475,7 +499,7 @@ const logRead = (read: Read, limit: number): LogRead<Uint8Array> => {
   return { batches, bytes, release: read.leases.length === 0 ? undefined : () => release(read) }
 }
 
-/** A replica as its store has it. Everything in it is durable. */
+/** Returns a replica's state as recovered from its store. All of it is durable. */
 export const recoveredReplica = (store: PartitionStore): RecoveredReplica => {
   const { logStartOffset, logEndOffset, epochs } = store
   const pairs = epochs.toPairs()
@@ -485,7 +509,7 @@ export const recoveredReplica = (store: PartitionStore): RecoveredReplica => {
     markers.push({ epoch, offset: pairs[i + 1]!, unclean: pairs[i]! < 0 })
   }
   const first = markers[0]
-  // Every log begins in epoch 0, also when nothing was written in it.
+  // Every log starts in epoch 0, even if nothing was written in that epoch.
   if (first === undefined) markers.push({ epoch: 0, offset: logStartOffset, unclean: false })
   else if (logStartOffset === 0 && first.epoch > 0) markers.unshift({ epoch: 0, offset: 0, unclean: false })
   return {

@@ -1,8 +1,10 @@
 /**
- * What transactions mean to one partition on this node: which batches they let in, and how far readers of committed records get.
+ * The transaction rules of one partition on this node: which batches are accepted, and how far read_committed consumers
+ * may read.
  *
- * A transaction's first batch here is let in only after its coordinator has said that the partition takes part: otherwise
- * nobody would ever end it. Whoever asks holds an `Enrolment` meanwhile, and a marker that comes before the batch makes it void.
+ * A transaction's first batch in this partition is accepted only after its coordinator has confirmed that the partition
+ * is part of the transaction. Otherwise no marker would ever end it. The caller holds an `Enrolment` during that
+ * verification, and a marker that arrives before the batch invalidates it.
  *
  * @see KIP-890
  */
@@ -13,20 +15,26 @@ import { readMarker } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
 
-/** From this version on the end of a transaction raises the producer's epoch, and with it its marker. */
+/** From this version on, ending a transaction bumps the producer epoch, and the marker carries the new epoch. */
 const RAISING_VERSION = 2
 const EPOCH_MAX = 32_767
 
-/** The coordinator has said, or is about to say, that the partition takes part in the producer's transaction. */
+/**
+ * A token showing that the coordinator has confirmed, or is about to confirm, that the partition is part of the
+ * producer's transaction.
+ */
 export interface Enrolment {
   readonly producerId: number
-  /** By its first batch: so do producers whose transactions have an epoch each. */
+  /**
+   * Whether the first batch adds the partition to the transaction, as it does for producers that use a new epoch per
+   * transaction.
+   */
   readonly joins: boolean
 }
 
 export class PartitionTransactions {
   readonly #producers: ProducerState
-  /** Of those who ask right now. */
+  /** The verifications in progress, by producer id. */
   readonly #enrolments = new Map<number, Enrolment>()
 
   constructor(producers: ProducerState) {
@@ -38,14 +46,14 @@ export class PartitionTransactions {
   }
 
   /**
-   * Whether the transaction that the producer is writing has begun here, so that its further batches need no question. One of an earlier
-   * epoch is another: it has ended, and its marker is on the way.
+   * Returns whether the producer's current transaction has started in this partition, so that further batches need no
+   * verification. An open transaction from an earlier epoch does not count: it has ended, and its marker is on the way.
    */
   hasBegun(producerId: number, producerEpoch: number): boolean {
     return this.isOpen(producerId) && this.#producers.epochOf(producerId) === producerEpoch
   }
 
-  /** Before the coordinator is asked. Whoever asks at the same time shares it. */
+  /** Starts a verification. Call it before contacting the coordinator. Concurrent callers share one token. */
   enrolling({ producerId, _tag }: Pick<TransactionQuestion, "producerId" | "_tag">): Enrolment {
     let enrolment = this.#enrolments.get(producerId)
     if (enrolment === undefined) {
@@ -55,26 +63,29 @@ export class PartitionTransactions {
     return enrolment
   }
 
-  /** Nobody will append with it. */
+  /** Discards a verification that no append will use. */
   gaveUp(enrolment: Enrolment): void {
     if (this.#enrolments.get(enrolment.producerId) === enrolment) this.#enrolments.delete(enrolment.producerId)
   }
 
-  /** Of a producer's batch that is in sequence. */
+  /** Returns the error for a producer's batch that is in sequence, or NONE. */
   refusalOfBatch(bytes: Uint8Array, at: number, enrolment: Enrolment | undefined): ErrorCode {
     const producerId = RecordBatch.producerId(bytes, at)
-    // Of whatever epoch: a newer one would keep the marker out that ends the transaction.
+    // Reject this in any epoch, because a newer epoch would fence the marker that ends the open transaction.
     if (!RecordBatch.isTransactional(bytes, at))
       return this.isOpen(producerId) ? ErrorCode.INVALID_TXN_STATE : ErrorCode.NONE
     if (this.hasBegun(producerId, RecordBatch.producerEpoch(bytes, at))) return ErrorCode.NONE
     if (enrolment === undefined || this.#enrolments.get(producerId) !== enrolment) return ErrorCode.INVALID_TXN_STATE
-    // Each transaction has an epoch of its own, so that one which was sent before this one is still to come.
+    // Each transaction has its own epoch and starts at sequence 0, so an earlier batch is still to come.
     const isNew = this.#producers.epochOf(producerId) < 0
     const isLate = enrolment.joins && isNew && RecordBatch.baseSequence(bytes, at) !== 0
     return isLate ? ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER : ErrorCode.NONE
   }
 
-  /** Of a batch that a coordinator writes: a marker, or offsets that a transaction commits. Neither has a sequence. */
+  /**
+   * Returns the error for a coordinator's batch, or NONE. The batch is a marker or a transactional offset commit;
+   * neither has a sequence number.
+   */
   refusalOfCoordinator(bytes: Uint8Array, at: number, version: number): ErrorCode {
     const producerId = RecordBatch.producerId(bytes, at)
     const epoch = RecordBatch.producerEpoch(bytes, at)
@@ -85,7 +96,8 @@ export class PartitionTransactions {
       const takesPart = this.isOpen(producerId) || this.#enrolments.has(producerId)
       return takesPart ? ErrorCode.NONE : ErrorCode.INVALID_TXN_STATE
     }
-    // The epoch that a transaction was written with cannot end it; without an open one the same marker comes again.
+    // A transaction cannot be ended with the epoch it was written with. If no transaction is open, the marker is a
+    // retry.
     const raises = version >= RAISING_VERSION && epoch < EPOCH_MAX
     if (raises && epoch === current && this.isOpen(producerId)) return ErrorCode.INVALID_PRODUCER_EPOCH
     const known = this.#producers.transactions.coordinatorEpochOf(producerId)
@@ -94,22 +106,25 @@ export class PartitionTransactions {
     return ErrorCode.NONE
   }
 
-  /** Another node leads the partition: whoever has asked for this one asks there. */
+  /** Discards all verifications when another node becomes the leader. Their callers must verify again there. */
   deposed(): void {
     this.#enrolments.clear()
   }
 
-  /** A batch of the producer is in the log. */
+  /** Called when one of the producer's batches has been appended. */
   appended(producerId: number): void {
     if (this.#enrolments.size > 0) this.#enrolments.delete(producerId)
   }
 
-  /** Log or high watermark have moved: readers of committed records stop at the first transaction that is not settled. */
+  /**
+   * Updates the last stable offset after the log or the high watermark has moved. read_committed consumers stop at the
+   * first unstable transaction.
+   */
   settle(watermarks: Watermarks): void {
     const { transactions } = this.#producers
     if (transactions.isEmpty) return
     const first = transactions.firstUnstable(watermarks.highWatermark)
-    // What the machine has cut already may still be in the store.
+    // The store may still contain records that the state machine has already truncated.
     watermarks.unstableFrom(first > watermarks.logEndOffset ? -1 : first)
   }
 }

@@ -1,11 +1,12 @@
 /**
- * The partitions that this node hosts: made, changed and ended by what the metadata log says, and by nothing else.
+ * The partitions that this node hosts. They are created, changed and deleted only by the metadata log.
  *
- * Applying a CreateTopic command is the one trigger that makes replicas. The subscription runs inside the apply, before the
- * waiters of the command wake: whoever has been told of a topic finds its partitions serving.
+ * Replicas are created when a CreateTopic command is applied. The subscription runs as part of applying the command,
+ * before its waiters wake, so a caller that learns of a topic finds its partitions already serving.
  *
- * Looked up by name and number on the produce path: plain maps, no Effect. With peers `core/node/Hosting` says which of a topic's
- * partitions are here, and its machines which of them this node leads.
+ * The produce path looks partitions up by topic name and number, using plain maps and no Effect. In a cluster,
+ * `core/node/Hosting` decides which partitions of a topic are on this node, and its state machines decide which of them
+ * this node leads.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { moveBytesPerSecond } from "@chronik-effect/core/config/MoveRate.ts"
@@ -43,28 +44,30 @@ import { makeSavedRecords } from "./SavedRecords.ts"
 export class Partitions extends Context.Service<
   Partitions,
   {
-    /** Whether led here or only held. */
+    /** Returns the local replica, whether it is the leader or a follower. */
     readonly find: (topic: string, partition: number) => Partition | undefined
     readonly findById: (topicId: string, partition: number) => Partition | undefined
-    /** The partition where it is served, or why not here: led elsewhere, or unknown. */
+    /**
+     * Returns the partition if this node leads it. Otherwise returns an error code: it is led elsewhere, or is unknown.
+     */
     readonly serving: (topic: string, partition: number) => Partition | ErrorCode
     readonly servingById: (topicId: string, partition: number) => Partition | ErrorCode
-    /** The same for readers of what is committed, who may ask a follower. */
+    /** Like `serving`, but for readers of committed records, which may also fetch from a follower. */
     readonly readable: (topic: string, partition: number) => Partition | ErrorCode
     readonly readableById: (topicId: string, partition: number) => Partition | ErrorCode
     /**
-     * Called when a partition begins or ceases to be led here by a leader that knows what is committed; see `Partition.isSettled`.
-     * Not for what is there already. Returns the function that ends it.
+     * Registers a listener for when this node starts or stops leading a partition with a committed epoch; see
+     * `Partition.isSettled`. It is not called for existing leaderships. Returns a function that unsubscribes.
      */
     readonly onLeadership: (listener: (partition: Partition) => void) => () => void
     readonly knows: (topic: string) => boolean
     readonly knowsId: (topicId: string) => boolean
-    /** Undefined for a node on its own. */
+    /** Undefined on a standalone node. */
     readonly replication: Replication | undefined
-    /** Completes when every partition of the topic is served by its leader; also when the topic is deleted meanwhile. */
+    /** Completes when every partition of the topic is served by its leader, or when the topic is deleted. */
     readonly awaitServing: (topicId: string) => Effect.Effect<void>
     readonly all: () => Iterable<Partition>
-    /** Replicas made since the start (R9). */
+    /** Returns the number of replicas created since startup. */
     readonly replicasCreated: () => number
   }
 >()("chronik/Partitions") {}
@@ -73,9 +76,9 @@ interface HostedTopic {
   readonly name: string
   readonly topicId: string
   settings: TopicSettings
-  /** How many there are, here or elsewhere. */
+  /** The topic's total number of partitions, on all nodes. */
   count: number
-  /** Those that are here, by number. */
+  /** The partitions on this node, by partition number. */
   readonly partitions: Array<Partition | undefined>
 }
 
@@ -88,7 +91,7 @@ class Hosted {
   readonly awaited = new Map<string, Deferred.Deferred<void>>()
   created = 0
   readonly leadership = new Set<(partition: Partition) => void>()
-  /** With peers: which partitions are here is its word. */
+  /** Set in a cluster, where it decides which partitions are on this node. */
   replication: Replication | undefined
   readonly #wal: Wal["Service"]
   readonly #proposer: BatchProposer["Service"]
@@ -123,7 +126,8 @@ class Hosted {
   }
 
   applied(delta: MetadataDelta, image: MetadataImage, whole = false): void {
-    // Deletions first: a topic that is made anew under its old name comes in a later command, but may share the delta's turn.
+    // Apply deletions first: a topic recreated under the same name comes from a later command, but may be in the same
+    // delta.
     for (const topic of delta.topicsDeleted) this.#drop(topic)
     for (const topic of delta.topicsCreated) {
       this.#steps.applied(topic, image.offset)
@@ -138,7 +142,7 @@ class Hosted {
   }
 
   #replicate({ hosting }: Replication, delta: MetadataDelta, image: MetadataImage, whole: boolean): void {
-    // What became true under the image as it was is told beside that image.
+    // Deliver the events that occurred under the previous metadata image before switching to the new one.
     hosting.handleEvents()
     if (whole) hosting.restored(image)
     else hosting.applied(image, delta)
@@ -164,7 +168,7 @@ class Hosted {
 
   open(topic: TopicImage, image: PartitionImage): Partition {
     const hosted = this.byId.get(topic.topicId)
-    assert(hosted !== undefined, "a topic is known before its partitions are here")
+    assert(hosted !== undefined, "a topic must be known before its partitions are opened")
     const store = this.#stores.open({
       topic: topic.name,
       topicId: topic.topicId,
@@ -212,7 +216,10 @@ class Hosted {
     return partition
   }
 
-  /** With peers. Undefined if the directory of an earlier replica cannot be moved aside, which must not affect other partitions. */
+  /**
+   * Opens a replica in a cluster. Returns undefined if an earlier replica's directory cannot be moved aside, which must
+   * not affect other partitions.
+   */
   tryOpen(topic: TopicImage, image: PartitionImage): Partition | undefined {
     try {
       const partition = this.open(topic, image)
@@ -235,7 +242,7 @@ class Hosted {
     if (isOffline) partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
   }
 
-  /** The machine hears of durable writes, not the partition itself. */
+  /** Attaches the state machine, which from now on is notified of durable writes instead of the partition. */
   putInCharge(hosted: HostedReplica<Uint8Array, PartitionReplica>, replication: Replication, charge: Charge): void {
     const { partition } = hosted.shell
     partition.putInCharge(charge)
@@ -250,7 +257,7 @@ class Hosted {
     })
   }
 
-  /** This node holds the partition no longer; `at`: by the metadata entry that ends there. */
+  /** Removes a partition from this node. `at` is the end offset of the metadata entry that removed it. */
   leave(partition: Partition, at: number, writes: ReplicaWrites): void {
     const hosted = this.byId.get(partition.topicId)
     partition.close(hosted === undefined ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -268,7 +275,7 @@ class Hosted {
     this.byId.delete(topic.topicId)
     if (this.byName.get(topic.name) === hosted) this.byName.delete(topic.name)
     for (const { stream } of topic.partitions) this.#stores.forget(stream)
-    // With peers the machines end first.
+    // In a cluster, the state machines stop first.
     if (this.replication !== undefined) return
     for (const partition of here(hosted)) {
       partition.close(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
@@ -320,7 +327,7 @@ const servingOf = (
   return exists ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }
 
-/** This node among its peers. */
+/** This node's connection to the cluster. */
 interface Among {
   readonly host: ReplicationHost
   readonly peers: Peers["Service"]
@@ -360,7 +367,7 @@ const makeThrottle = Effect.fnUntraced(function* (hosted: Hosted, { nowMs, alarm
   return throttle
 })
 
-/** With peers: the machines, over the logs that are here. */
+/** Creates the replica state machines of a cluster node, on top of its local logs. */
 const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, peers }: Among) {
   const metadata = yield* MetadataStore
   const stores = yield* PartitionStores
@@ -372,7 +379,7 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
   const frames = new FrameQueue(wal, writes, yield* Queue.unbounded<void>())
   const history = new HistoryReads()
   const recorder = yield* FlightRecorder
-  // So long the others need to see that a node is gone: then another one leads.
+  // This is how long the cluster takes to detect a failed node and elect another leader.
   const pauseMsMax = metadata.brokerConfig().integer("broker.session.timeout.ms")
   const parts: ReplicaParts = {
     wal,
@@ -411,7 +418,7 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
       opened: (hosted) =>
         hosting.putInCharge(hosted, replication, chargeOf(hosted, replication, host.nowMs, writes, pauseMsMax)),
       since: (_, { stream }) => stores.hostedAt(stream),
-      // The first frame of the log: what an earlier life of it left behind is over.
+      // This is the log's first WAL record. It supersedes anything left by an earlier incarnation of the log.
       began: ({ shell }, at) => writes.put(() => shell.partition.store.noteHosted(at)),
       ended: () => {},
       reaches: peers.isConnected,
@@ -500,7 +507,7 @@ const awaitServing = (hosting: Hosted, metadata: MetadataStore["Service"], topic
 export const layer: Layer.Layer<Partitions, never, NodeConfig | Wal | BatchProposer | MetadataStore | PartitionStores> =
   Layer.effect(Partitions, make(undefined))
 
-/** With peers. */
+/** The layer for a node in a cluster. */
 export const layerReplicated = (
   host: ReplicationHost
 ): Layer.Layer<Partitions, never, NodeConfig | Wal | BatchProposer | MetadataStore | PartitionStores | Peers> =>

@@ -1,9 +1,10 @@
 /**
- * Appends of one partition that this node may not take at the moment, and perhaps may again in the next: it has not heard of the
- * controller for a session, or hands the partition over.
+ * A pause holds one partition's appends while this node temporarily cannot accept them: it has not heard from the
+ * controller for a session timeout, or is transferring leadership.
  *
- * They wait, in their order, instead of being refused. A client sends what was refused again, and without idempotence that is then
- * behind what it had sent later. Bounded: after `waitMsMax` all that wait are refused, and everything that comes, until the pause ends.
+ * The appends wait in order instead of being rejected. A client retries a rejected batch, and without idempotence the
+ * retry would land behind batches that were sent later. The wait is bounded: after `waitMsMax`, all waiting and new
+ * appends are rejected until the pause ends.
  */
 import { Deferred, Duration, Effect, Exit } from "effect"
 
@@ -14,30 +15,30 @@ export class Pause {
   #untilMs: number | undefined
   #news: Deferred.Deferred<void> | undefined
 
-  /** `waiting`: of all partitions of the node, those in which somebody waits. */
+  /** `waiting` is the node-wide set of pauses that have a waiting append. */
   constructor(waitMsMax: number, nowMs: () => number, waiting: Set<Pause>) {
     this.#waitMsMax = waitMsMax
     this.#nowMs = nowMs
     this.#waiting = waiting
   }
 
-  /** Begins with the first call. False: it has lasted too long. */
+  /** Returns false once the pause has lasted too long. The first call starts the pause. */
   mayWait(): boolean {
     this.#untilMs ??= this.#nowMs() + this.#waitMsMax
     return this.#nowMs() < this.#untilMs
   }
 
-  /** Appends are taken again. */
+  /** Ends the pause, because appends are accepted again. */
   end(): void {
     this.#untilMs = undefined
   }
 
-  /** Whoever waits looks again. */
+  /** Wakes the waiting append so that it checks again. */
   look(): void {
     if (this.#news !== undefined) Deferred.doneUnsafe(this.#news, Exit.void)
   }
 
-  /** Completes when it is worth to look again, or when nobody should wait any longer. */
+  /** Completes when it is worth checking again, or when the time limit is reached. */
   readonly wait: Effect.Effect<void> = Effect.suspend(() => {
     const news = Deferred.makeUnsafe<void>()
     this.#news = news
@@ -51,7 +52,10 @@ export class Pause {
   })
 }
 
-/** All look again, each once: whoever still may not go on waits again at once, and is back in `waiting` before the next has looked. */
+/**
+ * Wakes each pause once. Iterates over a copy, because a pause that still cannot proceed immediately adds itself to
+ * `waiting` again.
+ */
 export const lookAgain = (waiting: ReadonlySet<Pause>): void => {
   for (const pause of [...waiting]) pause.look()
 }

@@ -1,7 +1,8 @@
 /**
- * Debug lines for the steps from a metadata entry to a partition that serves: applied, replica created, leader started.
+ * Debug logging for the steps from a metadata entry to a serving partition: entry applied, replica created, leader
+ * started.
  *
- * The level is asked before a line is made: a fail-over takes thousands of these steps in one turn.
+ * The log level is checked before a line is built, because a failover runs thousands of these steps in one tick.
  */
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Effect, Option } from "effect"
@@ -16,12 +17,12 @@ export const makeReplicaSteps = Effect.gen(function* () {
   }
   return {
     applied: ({ name }: TopicImage, offset: number) =>
-      debug(() => `The creation of topic ${name} is applied at metadata offset ${offset}.`),
-    created: ({ topic, partition }: Partition) => debug(() => `The replica of ${topic}-${partition} is created.`),
+      debug(() => `Applied the creation of topic ${name} at metadata offset ${offset}.`),
+    created: ({ topic, partition }: Partition) => debug(() => `Created the replica of ${topic}-${partition}.`),
     leadership: ({ topic, partition, isSettled, leaderEpoch, takeoverMicros }: Partition) =>
       debug(() =>
         isSettled
-          ? `This node leads ${topic}-${partition} in epoch ${leaderEpoch}, ${(takeoverMicros / 1_000).toFixed(1)} ms after it was named.`
+          ? `This node leads ${topic}-${partition} in epoch ${leaderEpoch}, ` + `${(takeoverMicros / 1_000).toFixed(1)} ms after it was elected.`
           : `This node no longer leads ${topic}-${partition}.`
       )
   }

@@ -1,17 +1,21 @@
 /**
- * Writes of the replicas' machines on their way into the write-ahead log, in the order in which the machines made them.
+ * Passes the writes of the replica state machines to the write-ahead log, in the order in which they were emitted.
  *
- * A machine has changed its state when it emits a write: it cannot be told that there is no room. What finds none waits here, and
- * everything behind it too, until the log has room again. Bounded by whoever hands frames to the machines (`isWaiting`).
+ * A state machine has already changed its state when it emits a write, so the write cannot be rejected for lack of
+ * space. A write that does not fit waits here, along with all later writes, until the WAL has space. The queue is
+ * bounded because its callers stop feeding the state machines while `isWaiting` is true.
  */
 import { Deferred, Effect, Exit, Queue, type Scope } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 
-/** Puts a write into the log, or what is left of it. False: no room, it is called again. */
+/** Writes the remaining part of a write to the WAL. Returns false if there is no space, and is then called again. */
 export type Attempt = () => boolean
 
-/** Each attempt makes the log try to grow, and its failure wakes the next attempt. Without a pause that is a busy loop. */
+/**
+ * Each attempt makes the WAL try to grow, and that failure triggers the next attempt. Without a delay, this would be a
+ * busy loop.
+ */
 const FULL_DISK_RETRY_MS = 50
 
 export class ReplicaWrites {
@@ -19,7 +23,7 @@ export class ReplicaWrites {
   readonly #stalls: Queue.Queue<void>
   readonly #wal: Wal["Service"]
   #written: Deferred.Deferred<void> | undefined
-  /** What waited is in the log. */
+  /** Called when queued writes have reached the WAL. */
   onRoom: () => void = () => {}
 
   constructor(wal: Wal["Service"], stalls: Queue.Queue<void>) {
@@ -31,7 +35,7 @@ export class ReplicaWrites {
     return this.#waiting.length > 0
   }
 
-  /** Completes when nothing waits here, or when the disk turns out to be full or stalled. */
+  /** Completes when the queue is empty, or when the disk turns out to be full or stalled. */
   readonly written: Effect.Effect<void> = Effect.suspend(() => {
     if (!this.isWaiting) return Effect.void
     this.#written ??= Deferred.makeUnsafe<void>()
@@ -58,14 +62,14 @@ export class ReplicaWrites {
     Deferred.doneUnsafe(written, Exit.void)
   }
 
-  /** Waits for room as long as something waits here. Ends with the log. */
+  /** Retries the queued writes whenever the WAL has space. Ends when the WAL fails. */
   readonly run: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() =>
     Effect.asVoid(
       supervise(
         {
           name: "replica writes",
           part: "partitions",
-          waits: { queue: "a write that found no room", deferred: "room in the log" },
+          waits: { queue: "a write that did not fit", deferred: "space in the write-ahead log" },
           restart: "always"
         },
         Effect.forever(

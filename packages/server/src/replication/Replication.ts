@@ -1,11 +1,12 @@
 /**
- * The replicas of this node among their peers: `core/node/Hosting` over real logs, sockets and time.
+ * Runs this node's replicas in a cluster: drives `core/node/Hosting` with real logs, sockets and time.
  *
- * Inputs (metadata, messages, durable writes, appends) go into the machines as they come; what follows from them is carried out
- * once, at the end of the event loop's round: all partitions' frames for a peer leave together, and so do the answers to a leader.
+ * Inputs (metadata, messages, durable writes, appends) go into the state machines as they arrive. Their outputs are
+ * processed once, at the end of the event-loop tick, so the append requests of all partitions for one peer are sent
+ * together, as are the responses to one leader.
  *
- * A peer that does not read costs a bounded number of bytes: past it nothing more is read for him (`HistoryReads`). What cannot be taken
- * yet waits in `FrameQueue`.
+ * A peer that does not read costs a bounded number of bytes; beyond that, nothing more is read for it (`HistoryReads`).
+ * Append requests that cannot be accepted yet wait in `FrameQueue`.
  */
 
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -26,7 +27,10 @@ import type { PartitionReplica } from "./PartitionReplica.ts"
 import { lookAgain, type Pause } from "./Pause.ts"
 import type { ReplicaWrites } from "./ReplicaWrites.ts"
 
-/** What many partitions have to say within so long, such as a high watermark that no record has carried, is one message and one timer. */
+/**
+ * Updates from many partitions within this interval share one message and one timer. An example is a high watermark
+ * that no record has carried.
+ */
 const GRAIN_MS = 10
 
 export interface ReplicationHost extends NodeHost {
@@ -54,18 +58,21 @@ export class Replication implements Turnable {
   readonly #turn = new Turn()
   readonly #report: (sentence: string) => void
   readonly #recorder: Recorder
-  /** Who has sent damaged frames since he connected: said once. */
+  /** The peers that have sent damaged records since they connected. Each is reported once. */
   readonly #damaged = new Set<number>()
   #scheduled = false
-  /** Called after the machines came to rest, when there was something: reports may have changed. */
+  /** Called after the state machines have finished processing new input, when their reports may have changed. */
   onRest: () => void = () => {}
-  /** Completes when every leader of the topic serves it, on whichever node (rule 24). */
+  /** Completes when all partitions of the topic are served by their leaders, on any node (rule 24). */
   awaitLeaders: (topicId: string) => Effect.Effect<void> = () => Effect.void
-  /** Of partitions whose appends wait until this node may take them. */
+  /** The pauses of partitions whose appends are waiting until this node may accept them. */
   readonly pauses = new Set<Pause>()
-  /** Rule 25: out of reach of the controller for a session, a node takes no records, whatever its machines still believe. */
+  /**
+   * Whether the controller has been unreachable for a session timeout. The node then accepts no records, regardless of
+   * its state machines (rule 25).
+   */
   isCutOff: () => boolean = () => false
-  /** Others may lead its partitions already, though it is not cut off yet. */
+  /** Whether other nodes may already lead this node's partitions, although it is not considered isolated yet. */
   isDoubted: () => boolean = () => false
 
   constructor({ host, peers, writes, frames, history, options, image, report, recorder, ports }: ReplicationParts) {
@@ -73,7 +80,7 @@ export class Replication implements Turnable {
     this.#recorder = recorder
     this.#frames = frames
     this.#history = history
-    // Everything that one round of the loop brings travels together.
+    // Send the output of one event-loop tick together.
     this.#turn.polling = true
     const send = (message: ReplicaMessage<Uint8Array>, sent: (() => void) | undefined) =>
       peers.send(message.to.node, "replica", message, sent)
@@ -101,14 +108,17 @@ export class Replication implements Turnable {
     this.wake()
   }
 
-  /** Before the machine hears of it, who may answer a client at once. */
+  /**
+   * Records an acknowledgement before the state machine gets it, because the state machine may respond to a client
+   * immediately.
+   */
   #record({ topicId, partition, from, verified }: Acknowledgement): void {
     const hosted = this.hosting.get(topicId, partition)
     if (hosted === undefined) return
     this.#recorder.acknowledged(hosted.shell.partition.stream, from.node, verified.offset, monotonicMicros())
   }
 
-  /** A frame that is left out is sent again, as after a broken connection. */
+  /** Validates an append request. The leader resends a dropped request, as it does after a broken connection. */
   #isSound(frame: Frame<Uint8Array>): boolean {
     const problem = frameProblem(frame)
     const { node } = frame.from
@@ -116,7 +126,7 @@ export class Replication implements Turnable {
     if (!this.#damaged.has(node)) {
       this.#damaged.add(node)
       this.#report(
-        `Node ${node} sends damaged records of partition ${frame.partition} of topic ${frame.topicId}, and they are not taken: ${problem}. Look at its memory, its disk and the network between.`
+        `Rejected damaged records from node ${node} for partition ${frame.partition} of topic ` + `${frame.topicId}: ${problem}. Check that node's memory and disk, and the network between the nodes.`
       )
     }
     return false
@@ -128,19 +138,19 @@ export class Replication implements Turnable {
     this.wake()
   }
 
-  /** What could not be read for the peer at once is at hand. */
+  /** Called when data that could not be read for the peer immediately is available. */
   readable(shell: PartitionReplica, peer: number): void {
     const hosted = this.hosting.get(shell.partition.topicId, shell.partition.partition)
     if (hosted?.shell === shell) this.hosting.sendable(hosted, peer)
     this.wake()
   }
 
-  /** Sent to the peer for this replica and not answered yet. */
+  /** Returns the bytes sent to the peer for this replica that are not yet acknowledged. */
   unconfirmedBytes({ partition: { topicId, partition } }: PartitionReplica, peer: number): number {
     return this.hosting.get(topicId, partition)?.replica.progress(peer)?.inflightBytes ?? 0
   }
 
-  /** Something was put into a machine: what follows from it is carried out at the end of the round. */
+  /** Schedules the state machines' outputs to be processed at the end of the tick. Call it after giving them input. */
   wake(): void {
     if (this.#scheduled) return
     this.#scheduled = true
@@ -154,7 +164,7 @@ export class Replication implements Turnable {
     this.#alarm.set(this.hosting.nextDeadline(GRAIN_MS))
   }
 
-  /** Something was heard of the controller: whoever waits for that goes on. */
+  /** Called on contact with the controller. Resumes the appends that were waiting for it. */
   contacted(): void {
     if (this.pauses.size === 0 || this.isCutOff()) return
     lookAgain(this.pauses)

@@ -1,7 +1,9 @@
 /**
- * Files with records that a follower truncated: `FOLDER/<topic>/<partition>.<first offset>-<last offset>.<Unix time in ms>.log`.
+ * Files of records that a follower truncated: `FOLDER/<topic>/<partition>.<first offset>-<last offset>.<Unix time in
+ * ms>.log`.
  *
- * A file holds whole record batches in Kafka's segment format, exactly as the log had them. It is written as `….tmp`, synced and renamed.
+ * A file holds whole record batches in Kafka's segment format, exactly as they were in the log. It is written as
+ * `….tmp`, synced and renamed.
  */
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Effect } from "effect"
@@ -19,7 +21,7 @@ export interface SavedFile {
   readonly savedMillis: number
 }
 
-/** Throws `DiskError`. Ignores other files, such as an operator's notes. */
+/** Lists the saved files, ignoring others such as an operator's notes. Throws `DiskError`. */
 export const listSaved = (disk: Disk["Service"], folder: string): ReadonlyArray<SavedFile> =>
   disk.list(folder).flatMap((topic) =>
     disk.list(disk.join(folder, topic)).flatMap((name) => {
@@ -29,7 +31,7 @@ export const listSaved = (disk: Disk["Service"], folder: string): ReadonlyArray<
     })
   )
 
-/** Throws `DiskError`. Call only while no file is being written. */
+/** Removes unfinished files. Call it only while no file is being written. Throws `DiskError`. */
 export const removeUnfinished = (disk: Disk["Service"], folder: string): void => {
   for (const topic of disk.list(folder)) {
     for (const name of disk.list(disk.join(folder, topic))) {
@@ -42,11 +44,11 @@ export interface SaveOptions {
   readonly folder: string
   readonly fromOffset: number
   readonly endOffset: number
-  /** Called before each piece is written. False: the save fails. */
+  /** Called before each chunk is written. Return false to fail the save. */
   readonly mayWrite: (bytes: number) => boolean
 }
 
-/** Durable when it completes. */
+/** Saves the records to a file, which is durable when this completes. */
 export const saveRecords = Effect.fnUntraced(function* (store: PartitionStore, options: SaveOptions) {
   const { disk, dataDirectory, nowMillis } = store.context
   const { topic, partition } = store.identity
@@ -73,9 +75,9 @@ const copy = Effect.fnUntraced(function* (store: PartitionStore, file: DiskFile,
   let position = 0
   for (let offset = fromOffset; offset < endOffset; ) {
     const { bytes, nextOffset } = yield* readPiece(store, offset, endOffset)
-    if (bytes.length === 0) return yield* new StorageError({ path: file.path, reason: "the log changed meanwhile" })
+    if (bytes.length === 0) return yield* new StorageError({ path: file.path, reason: "the log changed while it was being saved" })
     if (!mayWrite(bytes.length))
-      return yield* new StorageError({ path: file.path, reason: "the folder is at its limit" })
+      return yield* new StorageError({ path: file.path, reason: "the folder has reached its size limit" })
     yield* diskCallback((done) => file.writeLater(bytes, 0, bytes.length, position, done))
     position += bytes.length
     offset = nextOffset

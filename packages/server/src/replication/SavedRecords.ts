@@ -1,10 +1,12 @@
 /**
- * Saves the records that a follower is about to truncate (`SavedFiles`). The leader's frame waits here until the file is durable.
+ * Saves the records that a follower is about to truncate (`SavedFiles`). The leader's append request waits here until
+ * the file is durable.
  *
- * - `conflicts/`: some of the records were known to be committed. The log is not truncated before they are saved, and the node reports
- *   `records-conflict` for as long as the file is there.
- * - `truncated/`: they were not known to be committed, as after most failovers, or an unclean election gave them up. A node cannot always
- *   know what was acknowledged, so they are kept for a day, within a size limit. A failure to save them does not hold up the replica.
+ * - `conflicts/`: some of the records were known to be committed. The log is not truncated until they are saved, and
+ *   the node reports `records-conflict` for as long as the file exists.
+ * - `truncated/`: the records were not known to be committed, as after most failovers, or an unclean election discarded
+ *   them. A node cannot always know what was acknowledged, so they are kept for a day, within a size limit. A failure
+ *   to save them does not block the replica.
  */
 import type { Problem } from "@chronik-effect/core/node/Problem.ts"
 import { ownedFrame } from "@chronik-effect/core/peer/ReplicaCodec.ts"
@@ -25,10 +27,10 @@ export const CONFLICTS_FOLDER = "conflicts"
 export const TRUNCATED_FOLDER = "truncated"
 
 const TRUNCATED_BYTES_MAX = 2 ** 30
-/** Counted for each file on top of its size, which also limits their number. */
+/** Charged for each file in addition to its size, which also limits the number of files. */
 const FILE_BYTES = 16 * 1024
 const TRUNCATED_KEPT_MS = 24 * 3_600_000
-/** How often the folders are listed: while a conflict is reported, and while only truncated records are kept. */
+/** How often the folders are listed while a conflict is reported, and while there are only truncated records. */
 const CONFLICTS_CHECK_MS = 2_000
 const TRUNCATED_CHECK_MS = 600_000
 const SAVES_AT_ONCE = 8
@@ -44,7 +46,7 @@ interface Parts {
   readonly context: StoreContext
   /** Completes when the stores hold everything that the replicas have written. */
   readonly written: Effect.Effect<void>
-  /** Hands a frame to its replica again. */
+  /** Delivers an append request to its replica again. */
   readonly redeliver: (frame: Frame<Uint8Array>) => void
   readonly truncatedBytesMax: number
 }
@@ -54,12 +56,12 @@ const KIND = "records-conflict"
 export class SavedRecords {
   readonly #parts: Parts
   readonly #health: ProblemList
-  /** At most one per replica. */
+  /** The saves in progress, at most one per replica. */
   readonly #saves = new WeakMap<PartitionStore, Save>()
   readonly #queue: Queue.Queue<Save>
   /** Conflicts that could not be saved yet, with the error. */
   readonly #unsaved = new Map<PartitionStore, string>()
-  /** Sizes of the files in `truncated/` by path, and what they count against the limit. */
+  /** The sizes of the files in `truncated/` by path, and the total that counts against the limit. */
   #sizes = new Map<string, number>()
   #truncatedBytes = 0
 
@@ -69,7 +71,7 @@ export class SavedRecords {
     this.#queue = queue
   }
 
-  /** See `ReplicaShell.save`. The bytes of the frame are lent. */
+  /** See `ReplicaShell.save`. The request's bytes are borrowed. */
   save(store: PartitionStore, discard: Discard, frame: Frame<Uint8Array>): SaveState {
     if (discard.fromOffset === discard.end.offset) return "saved"
     const known = this.#saves.get(store)
@@ -86,7 +88,7 @@ export class SavedRecords {
     return "saving"
   }
 
-  /** One fiber saves and lists in turns, so that a listing never meets a file that is being written. */
+  /** A single fiber alternates between saving and listing, so a listing never sees a file that is being written. */
   readonly run = Effect.forever(
     Effect.gen({ self: this }, function* (this: SavedRecords) {
       const checkMs = yield* this.#check()
@@ -112,17 +114,17 @@ export class SavedRecords {
         this.#unsaved.delete(store)
         this.#finish(save, "saved")
         if (isConflict) return Effect.void
-        const kept = `are truncated and kept in ${path} for 24 hours.`
+        const kept = `were truncated. A copy is kept in ${path} for 24 hours.`
         return reason === "unclean"
-          ? Effect.logWarning(`${what}, which an unclean election gave up, ${kept}`)
+          ? Effect.logWarning(`${what}, which an unclean election discarded, ${kept}`)
           : Effect.logInfo(`${what}, which were not known to be committed, ${kept}`)
       },
       onFailure: ({ message }) => {
         if (!isConflict) {
           this.#finish(save, "not-saved")
-          return Effect.logWarning(`${what} are truncated without a copy. ${message}`)
+          return Effect.logWarning(`${what} were truncated without saving a copy. ${message}`)
         }
-        // The leader repeats its frame, which starts the next attempt.
+        // The leader resends its append request, which starts the next attempt.
         this.#saves.delete(store)
         this.#unsaved.set(store, message.replace(/\.\d+\.log\.tmp/, ".….log"))
         return Effect.void
@@ -130,7 +132,7 @@ export class SavedRecords {
     })
   }
 
-  /** Counts the bytes until the next check finds the real sizes. */
+  /** Charges the bytes against the limit until the next check finds the actual sizes. */
   #hasRoom(bytes: number): boolean {
     this.#truncatedBytes += bytes + FILE_BYTES
     return this.#truncatedBytes <= this.#parts.truncatedBytesMax
@@ -143,7 +145,7 @@ export class SavedRecords {
     this.#parts.redeliver(frame)
   }
 
-  /** Returns the time until the next check; undefined if there is nothing to watch. */
+  /** Checks both folders. Returns the time until the next check, or undefined if there is nothing to watch. */
   #check(): Effect.Effect<number | undefined> {
     return attemptDisk(() => {
       const hasConflicts = this.#reportConflicts()
@@ -199,7 +201,7 @@ export class SavedRecords {
 
 const none = () => Effect.succeed<ReadonlyArray<Save>>([])
 
-/** Equal ends mean equal logs. */
+/** Returns whether a save covers the wanted range. Logs with the same end position are identical. */
 const covers = (saved: Discard, wanted: Discard): boolean =>
   saved.fromOffset <= wanted.fromOffset && comparePoints(saved.end, wanted.end) === 0 && saved.reason === wanted.reason
 
@@ -212,7 +214,7 @@ const sizeOf = (disk: Disk["Service"], path: string): number => {
   }
 }
 
-const LOST = "The leader lacks records that were committed, probably because another node was restored from a snapshot."
+const LOST = "The leader is missing records that were committed, probably because another node was restored from a snapshot."
 
 const conflictMessage = (disk: Disk["Service"], files: ReadonlyArray<SavedFile>): string => {
   const more = files.length > 1 ? ` and ${files.length - 1} more in that folder` : ""
@@ -220,7 +222,7 @@ const conflictMessage = (disk: Disk["Service"], files: ReadonlyArray<SavedFile>)
 }
 
 const unsavedMessage = (error: string): string =>
-  `${LOST} The replica does not follow the leader until it has saved them, and keeps trying. ${error}`
+  `${LOST} The replica keeps trying to save them, and does not follow the leader until it succeeds. ${error}`
 
 export const makeSavedRecords = Effect.fnUntraced(function* (
   context: StoreContext,

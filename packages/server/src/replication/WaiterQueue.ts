@@ -1,9 +1,9 @@
 /**
- * The appends of one partition that wait for an offset, in offset order.
+ * The appends of one partition that are waiting for an offset, in offset order.
  *
- * A growable ring: push at the end, complete from the front, both O(1) and without allocation once it has its size.
- * A duplicate's end offset may be lower than its neighbour's; it then completes together with the neighbour, never before
- * its own offset.
+ * The queue is a growable ring. Pushing at the end and completing from the front are O(1), and allocate nothing once
+ * the ring has grown. A duplicate's end offset may be lower than that of the entry before it. It then completes
+ * together with that entry, never before its own offset.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Append } from "./Append.ts"
@@ -25,7 +25,7 @@ export class WaiterQueue {
     this.#size++
   }
 
-  /** Completes everything whose end offset is at most `offset`, with success unless said otherwise. */
+  /** Completes every append whose end offset is at most `offset`, by default with success. */
   completeBelow(offset: number, errorCode: ErrorCode = ErrorCode.NONE): void {
     while (this.#size > 0) {
       const first = this.#ring[this.#head]!
@@ -35,7 +35,9 @@ export class WaiterQueue {
     }
   }
 
-  /** All that wait now. Who is told may at once append again, and that is another matter. */
+  /**
+   * Fails the appends that are waiting now. A notified waiter may append again immediately; that append is not failed.
+   */
   failAll(errorCode: ErrorCode): void {
     for (let left = this.#size; left > 0 && this.#size > 0; left--) {
       const first = this.#ring[this.#head]!

@@ -1,11 +1,13 @@
 /**
- * One pass of compaction over one partition: the keys of the dirty part are gathered, then every file below its end is
- * written anew without what is superseded, small neighbours together, and swapped in one after the other.
+ * One compaction pass over one partition. The pass collects the keys of the dirty range. It then rewrites every file
+ * below the end of that range without the superseded records, merging small adjacent files, and swaps the new files in
+ * one at a time.
  *
- * A pass may end before the dirty part does, when the keys fill the memory that they may take; the next one goes on there. It
- * is void when the log is cut or moved under it; what was swapped in until then stays, because each swap by itself leaves
- * the newest record of every key in the log: what is dropped has a newer record in a later file, below the high watermark.
- * For the same reason files are swapped in offset order: a tombstone goes after all that it hides.
+ * A pass may stop before the end of the dirty range if the keys fill their memory limit; the next pass continues from
+ * there. A pass is aborted if the log is truncated or moved meanwhile. Files already swapped in stay, because each swap
+ * on its own keeps the newest record of every key: a dropped record always has a newer record in a later file, below
+ * the high watermark. For the same reason, files are swapped in offset order, so a tombstone is removed only after all
+ * the records that it hides.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { type CleanedBatch, type CleanRules, cleanBatch, gatherKeys } from "@chronik-effect/core/log/CleanBatch.ts"
@@ -27,7 +29,7 @@ import { checkCleanedFile } from "./CleanedFileCheck.ts"
 import { type Throttle, walkBatches } from "./CleanReader.ts"
 import { CleanWork, type Then } from "./CleanWork.ts"
 
-/** What the records of one batch may unpack to. */
+/** The maximum decompressed size of one batch's records. */
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 
 export interface CleanPassParts {
@@ -39,9 +41,9 @@ export interface CleanPassParts {
 }
 
 export interface CleanPassResult {
-  /** The log was changed by somebody else: the rest of the pass was left out. */
+  /** Whether the pass was aborted because the log changed meanwhile. */
   readonly isVoid: boolean
-  /** Files were replaced, or more of the log counts as clean. */
+  /** Whether files were replaced, or more of the log now counts as clean. */
   readonly isProgress: boolean
   readonly bytesRead: number
   readonly bytesWritten: number
@@ -59,23 +61,23 @@ interface Pass extends CleanPassParts {
 }
 
 /**
- * The files that a plan takes in hand: from now on nothing is appended to them. In the turn of the plan, which left out what
- * the settler was writing to.
+ * Closes the files that a plan covers, so that nothing more is appended to them. Call it in the same tick as the
+ * planning, which excluded the files that the flusher was writing to.
  */
 export const closeFiles = (store: PartitionStore, plan: CleanPlan): void => {
   for (const file of filesOf(store, plan)) {
-    assert(file.closed || !file.isBeingWritten, "a file that the settler writes to must not be compacted")
+    assert(file.closed || !file.isBeingWritten, "a file that the flusher is writing to must not be compacted")
     file.closed = true
   }
 }
 
-/** Below it every replica has the log, those that are being added too. */
+/** Returns the offset below which every replica has the log, including replicas that are being added. */
 export const heldByAll = ({ owner }: PartitionStore): number => owner?.heldByAll?.() ?? Number.POSITIVE_INFINITY
 
 const filesOf = (store: PartitionStore, plan: CleanPlan): ReadonlyArray<SegmentFile> =>
   store.segments.files.filter((file) => file.endOffset <= plan.filesEndOffset && file.baseOffset < plan.endOffset)
 
-/** Needs `closeFiles`. */
+/** Runs one pass. Call `closeFiles` first. */
 export const runCleanPass = Effect.fnUntraced(function* (
   parts: CleanPassParts,
   store: PartitionStore,
@@ -101,7 +103,7 @@ export const runCleanPass = Effect.fnUntraced(function* (
 
 const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray<SegmentFile>) {
   const { store, plan } = pass
-  // Since the plan was made its files may have been deleted, or cut and written anew.
+  // Since the plan was made, its files may have been deleted, or truncated and rewritten.
   const lacksDirty = plan.endOffset > plan.dirtyFrom && files.at(-1)?.endOffset !== plan.endOffset
   if (lacksDirty || !files.every(({ closed }) => closed)) return true
   const keys = new OffsetMap(pass.dedupeBufferBytes, plan.dirtyFrom, plan.endOffset, pass.seed)
@@ -115,14 +117,14 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
   if (endOffset === plan.dirtyFrom && plan.endOffset > plan.dirtyFrom) {
     return yield* new StorageError({
       path: store.segments.directory,
-      reason: `the keys of one batch do not fit into log.cleaner.dedupe.buffer.size=${pass.dedupeBufferBytes}. Raise it`
+      reason: `the keys of one batch do not fit into log.cleaner.dedupe.buffer.size=${pass.dedupeBufferBytes}. ` + "Increase that setting"
     })
   }
   const rules = rulesOf(pass, keys, endOffset, transactions)
   let horizon = Number.POSITIVE_INFINITY
   for (const group of groupsOf(pass, files, endOffset)) {
     const file = yield* cleanGroup(pass, group, rules)
-    // After a cut the keys may be those of records that are no more.
+    // After a truncation, the keys may belong to records that no longer exist.
     if (file === undefined || isCut(pass, endOffset)) return true
   }
   store.cleanedOffset = Math.max(store.cleanedOffset, endOffset)
@@ -136,7 +138,9 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
 
 const isCut = ({ store }: Pass, endOffset: number): boolean => store.cutDuringPass < endOffset
 
-/** Up to where the keys found room; undefined: the log was cut. */
+/**
+ * Collects the keys of the dirty range. Returns the offset up to which they fit, or undefined if the log was truncated.
+ */
 const gatherDirty = Effect.fnUntraced(function* (
   pass: Pass,
   files: ReadonlyArray<SegmentFile>,
@@ -169,7 +173,9 @@ const gatherDirty = Effect.fnUntraced(function* (
   return endOffset
 })
 
-/** No damage of this replica: the checksum is right, so every replica holds the same batch. */
+/**
+ * Fails the pass without marking this replica as damaged: the checksum is correct, so every replica has the same batch.
+ */
 const broken = (file: SegmentFile, bytes: Uint8Array, pos: number, problem: string) => {
   const reason = `the records of the batch at offset ${RecordBatch.baseOffset(bytes, pos)}: ${problem}`
   return Effect.fail(new StorageError({ path: file.logPath, reason }))
@@ -210,7 +216,7 @@ const groupsOf = (
 ): ReadonlyArray<ReadonlyArray<SegmentFile>> => {
   const { plan, store, nowMillis } = pass
   if (plan.reason === "deleteHorizon") {
-    // Nothing is dirty: only files with tombstones that have had their time are worth the trouble.
+    // Nothing is dirty, so only files with expired tombstones are worth rewriting.
     const held = heldByAll(store)
     const isDue = (file: SegmentFile) => (file.deleteHorizonMillis ?? 0) <= nowMillis && file.endOffset <= held
     return files.filter(isDue).map((file) => [file])
@@ -226,7 +232,9 @@ const groupsOf = (
 const isFiller = (bytes: Uint8Array, pos: number): boolean =>
   RecordBatch.recordsCount(bytes, pos) === 0 && RecordBatch.producerId(bytes, pos) < 0
 
-/** The file that now holds the group's offsets; undefined: the log has changed. */
+/**
+ * Compacts a group of files. Returns the file that now holds the group's offsets, or undefined if the log has changed.
+ */
 const cleanGroup = Effect.fnUntraced(function* (pass: Pass, group: ReadonlyArray<SegmentFile>, rules: CleanRules) {
   const { segments, identity, context } = pass.store
   const gather = context.buffers.lease(BUFFER_BYTES)
@@ -240,7 +248,7 @@ const cleanGroup = Effect.fnUntraced(function* (pass: Pass, group: ReadonlyArray
       Effect.sync(() => {
         gather.release()
         written.release()
-        // After the first step of the swap the file has another name, and the swap takes care of it.
+        // After the first step of the swap the file has a different name, and the swap is responsible for it.
         if (Exit.isFailure(exit) || exit.value !== "swapped") written.discard()
       })
     )
@@ -262,7 +270,7 @@ const rewriteGroup = Effect.fnUntraced(function* (
     const start = { position: 0, baseOffset: old.baseOffset, lastOffset: -1 }
     const isWhole = yield* walkBatches(old, start, pass, (bytes, pos, size) =>
       pass.work.run(cleanBatch(bytes, pos, rules), (result) => {
-        // A filler goes and comes again.
+        // A filler batch is dropped and then recreated, so it is not a change.
         if (result._tag !== "Kept" && !isFiller(bytes, pos)) isChanged = true
         if (result._tag === "Broken") return broken(old, bytes, pos, result.problem)
         if (result._tag === "Gone") {
@@ -284,7 +292,7 @@ const rewriteGroup = Effect.fnUntraced(function* (
   yield* checkCleanedFile(file, pass.work)
   file.settledMark = Math.min(...group.map((old) => old.settledMark))
   file.verified(0, file.size)
-  // A replica that was added meanwhile may have read what tombstones deleted that are gone from the new file.
+  // A replica that was added meanwhile may have copied records whose tombstones are missing from the new file.
   const lacksTombstones = heldByAll(store) < Math.min(rules.heldByAll, file.endOffset)
   const isVoid = store.deleted || lacksTombstones || isCut(pass, rules.endOffset)
   const isSwapped = isVoid ? false : yield* swapIn(store.segments, group, file)
