@@ -1,8 +1,10 @@
 /**
- * Walks the batches of a segment file for the cleaner, in large pieces by way of the thread pool, each batch checked.
+ * Reads the batches of a segment file for the cleaner. It reads large chunks through the thread pool and verifies each
+ * batch.
  *
- * It gives the event loop its turn after a third of a millisecond of work (`CleanWork`) and keeps to
- * `log.cleaner.io.max.bytes.per.second`. The file is kept on the disk by its caller (`retain`); that it was cut meanwhile ends the walk.
+ * The reader yields to the event loop after 0.3 ms of work (`CleanWork`) and obeys
+ * `log.cleaner.io.max.bytes.per.second`. The caller keeps the file from being deleted (`retain`). If the file is
+ * truncated meanwhile, the walk ends.
  */
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { verifyCrc } from "@chronik-effect/core/log/CleanSteps.ts"
@@ -15,29 +17,32 @@ import type { StorageError } from "../log/SegmentsContext.ts"
 import { attempt } from "../settling/SettlerSync.ts"
 import { type CleanWork, SLICE_MICROS, type Then } from "./CleanWork.ts"
 
-/** Above it a checksum is computed in steps. */
+/** Above this size, a checksum is computed in steps. */
 const CRC_HERE_BYTES_MAX = 128 * 1024
-/** No batch is larger, compacted or not: a length beyond it is damage, and no reason to take memory. */
+/** No batch is larger than this, compacted or not. A greater length means damage, so no memory is allocated for it. */
 const BATCH_BYTES_MAX = 4 * MAX_MESSAGE_BYTES_LIMIT
 const BATCHES_A_SLICE = 1_000
 
 const PAUSE: Exclude<Then, undefined> = Effect.as(Effect.yieldNow, undefined)
 
-/** Sleeps as much as it takes to stay below a number of bytes a second. */
+/** Sleeps as needed to stay below a rate in bytes per second. */
 export interface Throttle {
   readonly used: (bytes: number) => Effect.Effect<void>
 }
 
-/** How a pass goes about it. */
+/** The I/O throttle and the CPU time slicing of a pass. */
 export interface Pace {
   readonly throttle: Throttle
   readonly work: CleanWork
 }
 
-/** `stop` ends the walk, as the end of the file does. The bytes stay as they are until what it answers is done. */
+/**
+ * A callback for each batch. Return `stop` to end the walk early. The bytes stay valid until the returned effect
+ * completes.
+ */
 export type Visit = (bytes: Uint8Array, pos: number, size: number) => Then
 
-/** Whether the walk came to its end: false when the file was cut under it. */
+/** Visits the batches of a file. Returns false if the file was truncated during the walk. */
 export const walkBatches = Effect.fnUntraced(function* (
   file: SegmentFile,
   landing: Landing,
@@ -86,7 +91,7 @@ class Walk {
     this.#buffer.release()
   }
 
-  /** The next piece, from `position` on. */
+  /** Reads the next chunk, starting at `position`. */
   readonly fill: Effect.Effect<number, DiskError | StorageError> = Effect.suspend(() => {
     const file = this.#file
     const { handles } = file.context
@@ -109,13 +114,13 @@ class Walk {
     this.#pos = 0
   }
 
-  /** Visits batches until there is something to do in between. `more`: the piece is used up. Throws `StorageError`. */
+  /** Visits batches until an effect has to run. Returns `more` when the chunk is used up. Throws `StorageError`. */
   step(): Exclude<Then, undefined> | "more" {
     const { bytes } = this.#buffer
     const { disk } = this.#file.context
     const since = disk.nowMicros()
     for (let seen = 0; this.#pos + RecordBatch.HEADER_BYTES <= this.#length; seen++) {
-      // A crash may have brought back a tail that was cut: the offsets say where the file ends.
+      // A crash may have restored a truncated tail, so the offsets decide where the file ends.
       if (this.#expected === this.#file.endOffset) return "stop"
       if (seen > 0 && (seen === BATCHES_A_SLICE || disk.nowMicros() - since > SLICE_MICROS)) return PAUSE
       const pos = this.#pos
@@ -133,7 +138,7 @@ class Walk {
 
   #checked(isRight: boolean, pos: number, size: number): Then {
     const { bytes } = this.#buffer
-    if (!isRight) throw this.#damaged(pos, "has a wrong checksum")
+    if (!isRight) throw this.#damaged(pos, "has an invalid checksum")
     this.#expected = RecordBatch.endOffset(bytes, pos)
     return this.#visit(bytes, pos, size)
   }
@@ -141,8 +146,8 @@ class Walk {
   #more(): "more" {
     if (this.#pos === 0) {
       const size = this.#length < RecordBatch.HEADER_BYTES ? 0 : this.#sizeAt(0)
-      if (size <= this.#buffer.bytes.length) throw this.#damaged(0, "is cut off")
-      if (size > BATCH_BYTES_MAX) throw this.#damaged(0, `says that it has ${size} bytes`)
+      if (size <= this.#buffer.bytes.length) throw this.#damaged(0, "is truncated")
+      if (size > BATCH_BYTES_MAX) throw this.#damaged(0, `has an impossible size of ${size} bytes`)
       const { buffers } = this.#file.context
       this.#buffer.release()
       this.#buffer = buffers.lease(size)

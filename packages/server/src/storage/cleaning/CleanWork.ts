@@ -1,9 +1,9 @@
 /**
- * Does the steps of `core/log/CleanSteps` between the turns of the event loop: a third of a millisecond at a time, and what a codec
- * has to do with more than a few KiB in the codec thread.
+ * Runs the steps of `core/log/CleanSteps` in slices of 0.3 ms between event-loop ticks. Codec work on more than a few
+ * KiB goes to the codec thread.
  *
- * Most batches are small and are done where the walk meets them, without an effect. One batch is in hand at a time, so that what
- * it unfolds to is all the memory that is taken.
+ * Most batches are small and are processed inline, without an effect. Only one batch is processed at a time, so memory
+ * use is bounded by its decompressed size.
  */
 import {
   answerTo,
@@ -19,14 +19,17 @@ import type { DiskError } from "../../io/Disk.ts"
 import { StorageError, type StoreContext } from "../log/SegmentsContext.ts"
 import { attempt } from "../settling/SettlerSync.ts"
 
-/** The event loop's turn comes after it: a record that is being acknowledged needs several, and each may find us at work. */
+/**
+ * The time after which the cleaner yields. Acknowledging a record takes several ticks, and each of them may have to
+ * wait for a slice.
+ */
 export const SLICE_MICROS = 300
 
-/** What a codec does in much less than a millisecond: the way to the thread and back would take longer. */
+/** Sizes that a codec handles in much less than a millisecond, which is faster than a round trip to the thread. */
 const COMPRESSED_HERE_BYTES_MAX = 8 * 1024
 const DECOMPRESSED_HERE_BYTES_MAX = 32 * 1024
 
-/** What to do before the next batch; `stop`: there is none. */
+/** The result of visiting a batch: `stop` to end the walk, or undefined to continue. */
 export type Next = "stop" | undefined
 export type Then = Effect.Effect<Next, DiskError | StorageError> | Next
 
@@ -39,7 +42,10 @@ export class CleanWork {
     this.#codecs = { compress, decompress: context.decompress }
   }
 
-  /** Gives `then` what comes out of the steps: now, if they are few, or in the effect that is answered. */
+  /**
+   * Runs the steps and passes their result to `then`: immediately if they finish within one slice, or else in the
+   * returned effect.
+   */
   run<A>(steps: Steps<A>, then: (made: A) => Then): Then {
     const next = this.#advance(steps, undefined)
     return next.done === true ? then(next.value) : this.#later(steps, next, then)
@@ -62,7 +68,7 @@ export class CleanWork {
     return after === undefined || after === "stop" ? after : yield* after
   })
 
-  /** Until the end, the end of the slice, or something for the codec thread. */
+  /** Advances the steps until they finish, the slice ends, or a job needs the codec thread. */
   #advance<A>(steps: Steps<A>, answer: CodecAnswer | undefined): IteratorResult<CodecAsk | undefined, A> {
     const { disk } = this.#context
     const since = disk.nowMicros()
@@ -77,7 +83,7 @@ export class CleanWork {
     return next
   }
 
-  /** undefined: it is too much for the loop. */
+  /** Runs a codec job inline. Returns undefined if it is too large for the event loop. */
   #doHere(ask: CodecAsk): CodecAnswer | undefined {
     if (ask.bytes.length > COMPRESSED_HERE_BYTES_MAX) return undefined
     if (ask.kind === "compress") return answerTo(ask, this.#codecs)
@@ -93,6 +99,9 @@ const aside = (ask: CodecAsk): Effect.Effect<CodecAnswer, StorageError> =>
     : compressAside(ask.codec, ask.bytes, ask.level)
   ).pipe(Effect.mapError(asStorageError))
 
-/** Says nothing about the log: a shortage, which the next round may find gone. */
+/**
+ * A codec thread failure says nothing about the log. It counts as a resource shortage, which may be over by the next
+ * round.
+ */
 const asStorageError = (error: CodecThreadFailed): StorageError =>
   new StorageError({ path: "memory", reason: `ENOMEM: ${error.message}` })

@@ -1,9 +1,10 @@
 /**
- * Writes one cleaned file: the batches that are left of a few neighbouring segment files, under its name of before the swap.
+ * Writes one cleaned file, which holds the surviving batches of a few adjacent segment files. It has a temporary name
+ * until the swap.
  *
- * Offsets of batches that are gone are covered by fillers (`core/log/CleanBatch`), so that the file holds every offset from
- * its base to its end and its last batch ends where the last one of the old files did. Indexes are built along the way and
- * kept in memory until the swap: on disk their names still belong to the old file.
+ * Filler batches (`core/log/CleanBatch`) cover the offsets of removed batches, so the file holds every offset from its
+ * base to its end, and ends where the last of the old files ended. The indexes are built while writing and stay in
+ * memory until the swap, because their file names still belong to the old file.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
@@ -15,10 +16,12 @@ import { SegmentFile, segmentName } from "../log/SegmentFile.ts"
 import { cleanedPath } from "../log/SegmentSwap.ts"
 import type { Segments } from "../log/Segments.ts"
 
-/** Positions in a file are 31 bits, in its index and in Kafka. */
+/** File positions have 31 bits, both in the index and in Kafka. */
 const FILE_BYTES_MAX = 2_147_483_647
 
-/** Synced piece by piece: neither a stop nor the log's own syncs should have to wait for a gigabyte. */
+/**
+ * The file is synced after this many bytes, so that neither a shutdown nor the WAL's syncs have to wait for a gigabyte.
+ */
 const SYNC_BYTES = 32 * 1024 * 1024
 
 export class CleanedFile {
@@ -31,18 +34,18 @@ export class CleanedFile {
   readonly #endOffset: number
   #gathered = 0
   #unsyncedBytes = 0
-  /** Bytes of all batches, and of those that were given to the disk. */
+  /** The size of all batches so far, and the part of it that has been passed to the disk. */
   #size = 0
   #written = 0
-  /** Everything below is in the file. */
+  /** The offset below which everything is in the file. */
   #nextOffset: number
-  /** Leader epoch of the first batch that is gone since the last one that stayed. */
+  /** The leader epoch of the first batch that was removed since the last surviving batch. */
   #goneEpoch = RecordBatch.NO_LEADER_EPOCH
   #hasGone = false
   #largest: number = RecordBatch.NO_TIMESTAMP
   #largestOffset: number
 
-  /** Throws `DiskError`. `gather` is used until the file is finished. */
+  /** Creates the file. The `gather` buffer is in use until the file is finished. Throws `DiskError`. */
   constructor(
     segments: Segments,
     baseOffset: number,
@@ -72,12 +75,12 @@ export class CleanedFile {
     return this.#size
   }
 
-  /** Whether the file can still take a batch of `size` bytes and a filler on each side. */
+  /** Returns whether the file has space for a batch of `size` bytes with a filler on each side. */
   hasPositions(size: number): boolean {
     return this.#size + size + 2 * RecordBatch.HEADER_BYTES <= FILE_BYTES_MAX
   }
 
-  /** The batch at `pos` of an old file is not in the new one. */
+  /** Records that the batch at `pos` of an old file is left out of the new file. */
   gone(bytes: Uint8Array, pos: number): void {
     if (this.#hasGone) return
     this.#hasGone = true
@@ -85,8 +88,9 @@ export class CleanedFile {
   }
 
   /**
-   * Appends the batch `bytes[pos, pos + size)`, with a filler before it where offsets are gone. undefined: it is in;
-   * otherwise something must be written first, and until that is done the bytes stay as they are and nothing else is added.
+   * Appends the batch `bytes[pos, pos + size)`, preceded by a filler if offsets were removed. Returns undefined if that
+   * is done. Otherwise returns an effect that writes first; until it completes, the bytes must not change and nothing
+   * else may be added.
    */
   add(bytes: Uint8Array, pos: number, size: number): Effect.Effect<void, DiskError> | undefined {
     if (this.#gathered + RecordBatch.HEADER_BYTES + size > this.#gather.length) return this.#addAlone(bytes, pos, size)
@@ -95,7 +99,10 @@ export class CleanedFile {
     return undefined
   }
 
-  /** A batch that finds no room behind what is gathered; from its own memory where the gather buffer cannot hold it. */
+  /**
+   * Adds a batch that does not fit behind the gathered bytes. A batch larger than the gather buffer is written from its
+   * own memory.
+   */
   readonly #addAlone = Effect.fnUntraced(function* (this: CleanedFile, bytes: Uint8Array, pos: number, size: number) {
     yield* this.#flush
     this.#fillTo(RecordBatch.baseOffset(bytes, pos))
@@ -115,7 +122,7 @@ export class CleanedFile {
     )
   }).pipe(Effect.uninterruptible)
 
-  /** At the end of what was written: what is gathered never lies anywhere else. */
+  /** Writes at the end of the file, which is always where the gathered bytes belong. */
   #write(bytes: Uint8Array, start: number, length: number): Effect.Effect<void, DiskError> {
     return Effect.callback<void, DiskError>((resume) => {
       const position = this.#written
@@ -136,12 +143,12 @@ export class CleanedFile {
     return length === 0 ? Effect.void : this.#write(this.#gather, 0, length)
   })
 
-  /** All batches are in. The file is complete and synced afterwards; the caller swaps it in or calls `discard`. */
+  /** Completes and syncs the file after the last batch. The caller then swaps it in or calls `discard`. */
   readonly finish: Effect.Effect<void, DiskError> = Effect.gen({ self: this }, function* () {
     if (this.#gathered + RecordBatch.HEADER_BYTES > this.#gather.length) yield* this.#flush
     this.#fillTo(this.#endOffset)
     yield* this.#flush
-    assert(this.#written === this.#size, "every byte of a cleaned file is written once")
+    assert(this.#written === this.#size, "every byte of a cleaned file must be written exactly once")
     const { file } = this
     file.size = this.#size
     file.firstTimestamp ??= RecordBatch.NO_TIMESTAMP
@@ -150,12 +157,12 @@ export class CleanedFile {
     yield* this.#sync
   })
 
-  /** To be called once, whatever became of it. */
+  /** Releases the file handle. Call it exactly once, whatever the outcome. */
   release(): void {
     this.#segments.context.handles.unpin(this.#path, this.#handle)
   }
 
-  /** The log goes on without it. A file that cannot be removed now goes at the next start. */
+  /** Deletes the file without swapping it in. If that fails, the file is deleted at the next startup. */
   discard(): void {
     const { context } = this.#segments
     context.indexes.forget(this.file)
@@ -164,11 +171,11 @@ export class CleanedFile {
       context.disk.remove(this.#path)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      context.report(`What is left of a cleaning stays until the next start. ${error.message}`)
+      context.report(`A temporary compaction file cannot be deleted and stays until the next start. ${error.message}`)
     }
   }
 
-  /** Needs room for a header in the gather buffer. */
+  /** Adds a filler up to `offset`. The gather buffer must have space for a header. */
   #fillTo(offset: number): void {
     if (offset > this.#nextOffset) {
       const filler = fillerBatch(this.#nextOffset, offset, this.#goneEpoch)
@@ -183,9 +190,9 @@ export class CleanedFile {
     this.#gathered += size
   }
 
-  /** It is the next one of the file, whether gathered or written at once. */
+  /** Records the file's next batch, whether it is gathered or written directly. */
   #noteBatch(bytes: Uint8Array, pos: number, size: number): void {
-    assert(RecordBatch.baseOffset(bytes, pos) === this.#nextOffset, "the batches of a cleaned file have no gaps")
+    assert(RecordBatch.baseOffset(bytes, pos) === this.#nextOffset, "the batches of a cleaned file must have no gaps")
     this.#indexBatch(bytes, pos, size)
     this.#size += size
     this.#nextOffset = RecordBatch.endOffset(bytes, pos)

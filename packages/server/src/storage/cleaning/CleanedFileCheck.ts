@@ -1,9 +1,9 @@
 /**
- * The last look at a cleaned file before it replaces what it was made of: read back from its beginning, each batch where the one
- * before it ends, with a right checksum, from the first offset to the last and from the first byte to the last.
+ * The final check of a cleaned file before it replaces the original files. The file is read back completely: its
+ * batches must be contiguous, have valid checksums, and cover all its offsets and all its bytes.
  *
- * So that a fault of the cleaner, or a write that went elsewhere, costs a pass and never a record. It deliberately does not ask
- * whether the right records are left: that is what `core/log/CleanBatch` is tested for.
+ * A bug in the cleaner or a misdirected write therefore costs a pass, never a record. The check deliberately does not
+ * verify that the right records survived; the tests of `core/log/CleanBatch` cover that.
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
@@ -13,10 +13,10 @@ import { StorageError } from "../log/SegmentsContext.ts"
 import { type Throttle, walkBatches } from "./CleanReader.ts"
 import type { CleanWork } from "./CleanWork.ts"
 
-/** What was written a moment ago is in the page cache: reading it takes nothing from the disk. */
+/** The file was just written and is in the page cache, so reading it causes no disk I/O. */
 const UNTHROTTLED: Throttle = { used: () => Effect.void }
 
-/** Needs a file whose size and end are set. Fails with a sentence when it must not become a part of the log. */
+/** Checks a file whose size and end offset are set. Fails if the file must not become part of the log. */
 export const checkCleanedFile = Effect.fnUntraced(function* (
   file: SegmentFile,
   work: CleanWork
@@ -32,12 +32,12 @@ export const checkCleanedFile = Effect.fnUntraced(function* (
   if (checkedBytes === file.size && endOffset === file.endOffset) return
   return yield* refused(
     file,
-    `it holds ${checkedBytes} of ${file.size} bytes and ends at offset ${endOffset}, not at ${file.endOffset}`
+    `it holds ${checkedBytes} of ${file.size} bytes and ends at offset ${endOffset} instead of ${file.endOffset}`
   )
 })
 
 const refused = (file: SegmentFile, problem: string): StorageError =>
   new StorageError({
     path: file.logPath,
-    reason: `the compacted copy is not what was written (${problem}), so the log stays as it was. Please report this`
+    reason: `the compacted copy differs from what was written (${problem}), so the log is left unchanged. Please ` + "report this"
   })

@@ -1,17 +1,18 @@
 /**
- * Compaction: one fiber that keeps the newest record of each key of partitions whose `cleanup.policy` names `compact`.
+ * The log cleaner: one fiber that keeps only the newest record of each key in partitions whose `cleanup.policy`
+ * includes `compact`.
  *
- * It works on complete segments only, as Kafka does: the active one (`log/PartitionStoreSegments`) stays as it was written, and
- * with it the last record of the log. And on files only, never on what may still be found in the write-ahead log by a start:
- * where a pass is due over segments that are complete but lie there, the settler is asked to move them first, and before a pass
- * a checkpoint says up to where files are believed.
+ * As in Kafka, it works only on complete segments. The active segment (`log/PartitionStoreSegments`), and with it the
+ * last record of the log, stays as it was written. The cleaner also works only on files, never on data that recovery
+ * could still find in the write-ahead log. If complete segments that are due for a pass are still in the WAL, it asks
+ * the flusher to move them first. Before a pass, a checkpoint records the offset up to which recovery trusts the files.
  *
- * What it is called for is in `StoreContext.uncleaned`; a partition that is clean costs nothing, one with tombstones a
- * comparison of numbers a round. A damaged partition is reported and left alone until the next start; a full disk ends the
- * pass, and nothing else.
+ * `StoreContext.uncleaned` lists the partitions to look at. A clean partition costs nothing, and one with tombstones
+ * costs one comparison per round. A damaged partition is reported and skipped until the next startup. A full disk only
+ * ends the current pass.
  *
- * **Shape** a round sorts what is due by its dirty share, as Kafka does; a partition with nothing due waits
- * `log.cleaner.backoff.ms`. Broker configs are read at each round.
+ * **Scheduling** Each round sorts the due partitions by dirty ratio, as Kafka does. If nothing is due, the cleaner
+ * waits for `log.cleaner.backoff.ms`. Broker configs are read in each round.
  */
 import { type CleanPlan, planCleaning } from "@chronik-effect/core/log/CleanPlan.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
@@ -31,23 +32,23 @@ import type { WalFailed } from "../wal/Wal.ts"
 import { closeFiles, heldByAll, runCleanPass } from "./CleanPass.ts"
 import type { Throttle } from "./CleanReader.ts"
 
-/** Broker configs `log.cleaner.*`. */
+/** The `log.cleaner.*` broker configs. */
 export interface CleanerSettings {
   readonly enabled: boolean
   readonly backoffMs: number
   readonly dedupeBufferBytes: number
-  /** Read and written together; Infinity: no limit. */
+  /** The limit for reads and writes combined, or Infinity for no limit. */
   readonly ioBytesPerSecondMax: number
 }
 
 export interface LogCleanerOptions {
   readonly compress: Compressor
-  /** Read at each round, so that a changed config counts at once. */
+  /** Read in each round, so that a config change takes effect immediately. */
   readonly settings: () => CleanerSettings
 }
 
 export interface CleanerStats {
-  /** Passes that came to their end, and those that the log was changed under. */
+  /** Completed passes, and passes that were aborted because the log changed. */
   passes: number
   voidPasses: number
   bytesRead: number
@@ -61,7 +62,7 @@ export interface CleanerStats {
 export class LogCleaner extends Context.Service<
   LogCleaner,
   {
-    /** One round over all partitions that need it, now. Answers how many passes have brought something. */
+    /** Runs one round now, over all partitions that need it. Returns the number of passes that made progress. */
     readonly round: Effect.Effect<number, WalFailed | StorageError>
     readonly stats: Readonly<CleanerStats>
   }
@@ -72,7 +73,7 @@ interface Cleaner {
   readonly context: StoreContext
   readonly stats: CleanerStats
   readonly throttle: Throttle
-  /** Of partitions whose cleaning waits for room on the disk: told once. */
+  /** The partitions whose compaction is waiting for disk space and has already been logged. */
   readonly told: Set<PartitionStore>
   seed: number
 }
@@ -126,18 +127,24 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
   return LogCleaner.of({ round, stats })
 })
 
-/** Markers go only below what it says is clean. */
+/**
+ * Returns whether a pass needs a checkpoint first. Transaction markers are removed only below the checkpointed clean
+ * offset.
+ */
 const needsCheckpoint = ({ store, plan }: Due): boolean =>
   plan.filesEndOffset > store.checkpointedOffset ||
   (store.cleanedOffset > store.checkpointedCleanedOffset && !store.producers.transactions.isEmpty)
 
-/** Without room for a checkpoint there is none for cleaned files either: what is not covered waits for the next round. */
+/**
+ * Writes a checkpoint. If there is no space for it, there is none for cleaned files either, so uncovered partitions
+ * wait for the next round.
+ */
 const checkpointed = (stores: PartitionStores["Service"]) =>
   Effect.catchTag(stores.checkpoint, "StorageError", (error) => (isShortage(error) ? Effect.void : Effect.fail(error)))
 
 /**
- * Up to where the log must be in files, because a pass is due over segments that are complete and still in the write-ahead
- * log. Without a pass they stay there: a small file for each segment of a quiet partition would serve nobody.
+ * Returns the offset up to which the log must be flushed, if a pass is due over complete segments that are still in the
+ * WAL. Without a pass they stay in the WAL, to avoid a small file for each segment of a quiet partition.
  */
 const wantedFromWal = Effect.fnUntraced(function* (cleaner: Cleaner, store: PartitionStore) {
   const settings = store.identity.settings()
@@ -153,12 +160,15 @@ const wantedFromWal = Effect.fnUntraced(function* (cleaner: Cleaner, store: Part
         return plan !== undefined && plan.filesEndOffset > segments.endOffset ? plan.filesEndOffset : undefined
       })
     ),
-    // What cannot be read is found and reported by the look at the files.
+    // Read errors are found and reported when the files are examined.
     Effect.orElseSucceed(() => undefined)
   )
 })
 
-/** What is due for one partition. Takes it off the list when nothing will be until somebody puts it there again. */
+/**
+ * Returns the pass that is due for a partition, if any. Removes the partition from the list if nothing can become due
+ * until it is added again.
+ */
 const look = (cleaner: Cleaner, store: PartitionStore): ReadonlyArray<Due> => {
   const { context, stats } = cleaner
   const settings = store.identity.settings()
@@ -166,12 +176,12 @@ const look = (cleaner: Cleaner, store: PartitionStore): ReadonlyArray<Due> => {
     context.uncleaned.delete(store)
     return []
   }
-  // Compaction would cover a gap with empty batches, and so hide that records are missing.
+  // Compaction would fill a gap with empty batches, which would hide that records are missing.
   if (store.failure !== undefined) return []
   const { segments } = store
   const isClean = segments.endOffset <= store.cleanedOffset
   if (isClean && store.deleteHorizonMillis === Number.POSITIVE_INFINITY) {
-    // What is in the write-ahead log may be complete next time.
+    // Keep the partition listed if it has data in the WAL, which may form a complete segment next time.
     if (store.index.size === 0) context.uncleaned.delete(store)
     return []
   }
@@ -192,7 +202,7 @@ const look = (cleaner: Cleaner, store: PartitionStore): ReadonlyArray<Due> => {
 
 const cleanableFiles = (store: PartitionStore) => {
   const { files } = store.segments
-  // The settler is appending to it.
+  // Leave out the last file if the flusher is appending to it.
   const usable = files.at(-1)?.isBeingWritten && !files.at(-1)?.closed ? files.slice(0, -1) : files
   return usable.map((file) => ({
     baseOffset: file.baseOffset,
@@ -210,7 +220,10 @@ const stateOf = (store: PartitionStore) => ({
   endOffset: Math.min(committedEnd(store), activeBaseOffset(store), store.segments.endOffset)
 })
 
-/** When the first tombstone may go; those that a replica lacks wait for it. */
+/**
+ * Returns when the first tombstone may be removed. Tombstones that a replica does not have yet must wait for that
+ * replica.
+ */
 const tombstonesDueMillis = (store: PartitionStore): number => {
   const held = heldByAll(store)
   if (held >= store.cleanedOffset || store.deleteHorizonMillis === Number.POSITIVE_INFINITY) {
@@ -223,10 +236,10 @@ const tombstonesDueMillis = (store: PartitionStore): number => {
 const committedEnd = (store: PartitionStore): number =>
   Math.min(store.owner?.highWatermark() ?? store.logEndOffset, store.owner?.lastStableOffset() ?? store.logEndOffset)
 
-/** Whether a pass has brought something. Whatever goes wrong concerns this partition only. */
+/** Runs one pass and returns whether it made progress. A failure affects only this partition. */
 const clean = Effect.fnUntraced(function* (cleaner: Cleaner, { store, plan }: Due) {
   const { context, stats, options } = cleaner
-  // The checkpoint may have been taken before a part of it was in files.
+  // The checkpoint may have been taken before all of the planned range was in files.
   if (store.deleted || plan.filesEndOffset > store.checkpointedOffset) return false
   const parts = {
     compress: options.compress,
@@ -241,7 +254,7 @@ const clean = Effect.fnUntraced(function* (cleaner: Cleaner, { store, plan }: Du
       stats.bytesWritten += bytesWritten
       stats.filesReplaced += filesReplaced
       cleaner.told.delete(store)
-      // The coordinators' own records are superseded all the time, and nobody's data.
+      // The coordinators' records are superseded all the time and are not user data.
       if (filesReplaced > 0 && !isInternalTopic(store.identity.topic)) context.dropped(store.stream)
       if (isVoid) stats.voidPasses++
       else stats.passes++
@@ -252,14 +265,14 @@ const clean = Effect.fnUntraced(function* (cleaner: Cleaner, { store, plan }: Du
 })
 
 const failed = (cleaner: Cleaner, store: PartitionStore, error: DiskError | StorageError): Effect.Effect<void> => {
-  // The files went with the topic.
+  // The files were deleted with the topic.
   if (store.deleted) return Effect.void
   if (!isShortage(error)) {
     return Effect.sync(() => giveUp(cleaner.context, cleaner.stats, store, error))
   }
   const isNews = !cleaner.told.has(store)
   cleaner.told.add(store)
-  const sentence = `Compaction of ${store.segments.directory} waits: ${error.message} The log stays as it is; free some space.`
+  const sentence = `Compaction of ${store.segments.directory} is paused: ${error.message} The log is unchanged. Free some disk ` + "space."
   return isNews ? Effect.logWarning(sentence) : Effect.void
 }
 
@@ -274,11 +287,11 @@ const giveUp = (
   stats.uncleanable++
   store.failIfDamaged(error)
   context.report(
-    `The log in ${store.segments.directory} is not compacted any more until the next start; all others are. ${error.message}`
+    `Compaction of ${store.segments.directory} is disabled until the next start; other logs are not affected. ` + `${error.message}`
   )
 }
 
-/** Debt beyond a tenth of a second is slept off. */
+/** The throttle sleeps once it owes this much time. */
 const DEBT_MS_MAX = 100
 
 const makeThrottle = (bytesPerSecondMax: () => number): Throttle => {

@@ -1,9 +1,11 @@
 /**
- * Removes old data: one fiber, every `log.retention.check.interval.ms`, all partitions whose policy deletes.
+ * Retention deletes old data. One fiber checks all partitions with a delete policy every
+ * `log.retention.check.interval.ms`.
  *
- * What may go is planned by `core/log/Retention`, segment by segment as Kafka would have rolled them, whether they lie in files
- * or still in the WAL. The log start moves through the partition's owner, so that fetches see it, and files follow. Also here, because it has the clock: producers that have
- * expired, and log starts that the WAL had no room for.
+ * `core/log/Retention` plans the deletion by segment, using the segments that Kafka would have rolled, whether they are
+ * in files or still in the WAL. The log start offset is advanced through the partition's owner, so that fetches see it,
+ * and the files are then deleted. Because this fiber runs periodically, it also expires producers and retries log start
+ * records for which the WAL had no space.
  */
 import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
 import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
@@ -22,12 +24,12 @@ export interface RetentionOptions {
 export class Retention extends Context.Service<
   Retention,
   {
-    /** One round over all partitions now. Answers how many had their log start moved. */
+    /** Runs one round over all partitions now. Returns the number whose log start offset moved. */
     readonly round: Effect.Effect<number>
   }
 >()("chronik/Retention") {}
 
-/** Partitions looked at before the event loop gets its turn. */
+/** The number of partitions to check before yielding to the event loop. */
 const STORES_A_TURN = 64
 
 const make = Effect.fnUntraced(function* (options: RetentionOptions) {
@@ -36,7 +38,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     let moved = 0
     let seen = 0
     for (const store of [...stores.all()]) {
-      // What cannot be read is reported by `retain`.
+      // `retain` reports read errors.
       if (hasLimits(store)) yield* Effect.ignore(followed(store))
       if (retain(store, stores.context.nowMillis())) moved++
       if (++seen % STORES_A_TURN === 0) yield* Effect.yieldNow
@@ -60,7 +62,7 @@ const hasLimits = (store: PartitionStore): boolean => {
   return deletes && (retentionMs >= 0 || retentionBytes >= 0)
 }
 
-/** One partition. Whether its log start moved. */
+/** Applies retention to one partition. Returns whether its log start offset moved. */
 export const retain = (store: PartitionStore, nowMillis: number): boolean => {
   if (store.deleted) return false
   store.noteLogStart()
@@ -75,15 +77,15 @@ export const retain = (store: PartitionStore, nowMillis: number): boolean => {
     else store.owner.startAt(start)
     return true
   } catch (error) {
-    // One unreadable time index must not keep the disk of all others from being freed.
+    // One unreadable time index must not stop retention for all other partitions.
     if (!(error instanceof StorageError)) throw error
     store.failIfDamaged(error)
-    store.context.report(`Retention skips a partition. ${error.message}`)
+    store.context.report(`Retention skipped a partition. ${error.message}`)
     return false
   }
 }
 
-/** Records without timestamps are as old as their segment's last change that we have seen. */
+/** Records without timestamps are considered as old as the last observed change to their segment. */
 const ageable = ({ baseOffset, endOffset, bytes, maxTimestamp, changedMillis }: LogSegment): RetentionSegment => ({
   baseOffset,
   endOffset,

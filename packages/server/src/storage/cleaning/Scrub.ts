@@ -1,8 +1,10 @@
 /**
- * The scrub: one fiber reads all segment files at a limited rate, so that damage is found while other copies exist.
+ * The scrub is one fiber that reads all segment files at a limited rate, so that damage is found while other replicas
+ * still have the data.
  *
- * It reads as a consumer of old data does, with every check of `PartitionStoreRead`, and a read that finds damage fails the replica.
- * A damaged log that passes is healthy again: retention may have deleted the damaged file. Records that are only in the WAL are not read.
+ * It reads like a consumer of old data, with all the checks of `PartitionStoreRead`, and a read that finds damage fails
+ * the replica. A damaged log that passes the scrub becomes healthy again, since retention may have deleted the damaged
+ * file. Records that are only in the WAL are not read.
  */
 import { Context, Duration, Effect, Layer, Queue } from "effect"
 import { supervise } from "../../actor/Supervisor.ts"
@@ -23,19 +25,19 @@ export interface ScrubSettings {
 export interface ScrubStats {
   bytesRead: number
   passes: number
-  /** Of the pass that is running, or else of the last one. */
+  /** The total and completed bytes of the current pass, or else of the last one. */
   passBytes: number
   passBytesDone: number
 }
 
 export class Scrub extends Context.Service<Scrub, { readonly stats: Readonly<ScrubStats> }>()("chronik/Scrub") {}
 
-/** Calls `changed` when the settings may have changed. Returns the function that unsubscribes. */
+/** Calls `changed` when the settings may have changed. Returns a function that unsubscribes. */
 export type Subscribe = (changed: () => void) => () => void
 
-/** The first pass begins so long after the start, unless the interval is shorter. */
+/** The delay between startup and the first pass, unless the interval is shorter. */
 const FIRST_PASS_MS = 60_000
-/** What a small read counts against the rate: it costs a seek. */
+/** The minimum size that a read counts against the rate, because even a small read costs a seek. */
 const READ_BYTES_MIN = 64 * 1024
 
 interface Scrubber {
@@ -52,13 +54,13 @@ const pace = Effect.fnUntraced(function* ({ settings, changed, stats }: Scrubber
   yield* Effect.sleep(Duration.millis((Math.max(bytes, READ_BYTES_MIN) / settings().bytesPerSecond) * 1_000))
 })
 
-/** A sentence if the file that holds `offset` is missing or short. */
+/** Returns an error message if the file that holds `offset` is missing or too short. */
 const fileProblem = ({ segments, context }: PartitionStore, offset: number): string | undefined => {
   const file = segments.find(offset)
   return sizeProblem(file, sizeOnDisk(context, file.logPath))
 }
 
-/** Completes with a sentence if a file is missing or short, and fails if a read does. */
+/** Reads all files of a log. Returns an error message if a file is missing or too short, and fails if a read fails. */
 const verify = Effect.fnUntraced(function* (scrubber: Scrubber, store: PartitionStore) {
   const { segments, index } = store
   const gap = gapProblem(segments, store.logStartOffset, index.size > 0 ? index.firstOffset : store.logEndOffset)
@@ -77,7 +79,10 @@ const verify = Effect.fnUntraced(function* (scrubber: Scrubber, store: Partition
   return undefined
 })
 
-/** Only a start rebuilds the producer state. A healthy replica with a partial one would show aborted records and store retries twice. */
+/**
+ * Marks the replica as healthy, unless its producer state is incomplete: it would then serve aborted records and store
+ * retries twice. Only a restart rebuilds that state.
+ */
 const repair = (store: PartitionStore): void =>
   store.hasPartialProducers
     ? store.context.warn(
@@ -99,7 +104,7 @@ const scrub = (scrubber: Scrubber, store: PartitionStore): Effect.Effect<void> =
 
 const nowMs = Effect.clockWith((clock) => Effect.succeed(Number(clock.monotonicTimeNanosUnsafe()) / 1e6))
 
-/** Waits until the scrub is on and the interval, but at most `pauseMsMax`, has passed. */
+/** Waits until the scrub is enabled and the interval, capped at `pauseMsMax`, has passed. */
 const pause = Effect.fnUntraced(function* ({ settings, changed }: Scrubber, pauseMsMax: number) {
   const sinceMs = yield* nowMs
   while (true) {
@@ -119,7 +124,7 @@ const make = Effect.fnUntraced(function* (settings: () => ScrubSettings, subscri
   const stats: ScrubStats = { bytesRead: 0, passes: 0, passBytes: 0, passBytesDone: 0 }
   const scrubber: Scrubber = { settings, changed: Queue.take(changes), stats }
   const pass = Effect.gen(function* () {
-    // Failed logs go first: an operator who has restored a file waits for the result.
+    // Failed logs go first, because an operator who has restored a file is waiting for the result.
     const all = [...stores.all()].sort((a, b) => Number(b.failure !== undefined) - Number(a.failure !== undefined))
     stats.passBytes = all.reduce((bytes, store) => bytes + store.segments.bytes, 0)
     stats.passBytesDone = 0
@@ -131,7 +136,7 @@ const make = Effect.fnUntraced(function* (settings: () => ScrubSettings, subscri
     {
       name: "scrub",
       part: "log",
-      waits: { queue: "a change of its settings", time: "its next read" },
+      waits: { queue: "a settings change", time: "its next read" },
       restart: "always"
     },
     Effect.gen(function* () {

@@ -1,21 +1,25 @@
 /**
- * The files of a damaged data directory, renamed to `<name>.<old directory ID>.damaged` so that the node can start as an empty disk.
+ * Moves the files of a damaged data directory to `<name>.<old directory ID>.damaged`, so that the node can start as if
+ * its disk were empty.
  *
- * One write of `node.json` decides it: it gives the directory a new ID and names the old one in `replaces`. Every start that finds this
- * field finishes the renames before it opens anything, so the node never runs with a part of its old files. All renames stay within
- * the data directory, where each is atomic and one fsync covers them.
+ * A single write of `node.json` commits the move: it gives the directory a new ID and records the old ID in `replaces`.
+ * Any startup that finds this field finishes the renames before it opens anything, so the node never runs with only
+ * some of its old files. All renames stay within the data directory, where each is atomic and one fsync covers them
+ * all.
  */
 import { Effect } from "effect"
 import { attemptDisk, Disk, type DiskError, diskCallback } from "../../io/Disk.ts"
 import { CHECKPOINT_FILE } from "../log/Checkpoint.ts"
 import { type NodeFile, writeNodeFile } from "./NodeFile.ts"
 
-/** Everything else stays: the lock, keys, `cluster.json`, and records saved from conflicts. */
+/**
+ * The entries that are moved. Everything else stays: the lock, keys, `cluster.json`, and records saved from conflicts.
+ */
 const MOVED = ["wal", "metadata", CHECKPOINT_FILE, "topics"]
 
 export const damagedName = (name: string, directoryId: string): string => `${name}.${directoryId}.damaged`
 
-/** Returns `file` without `replaces`. */
+/** Finishes a pending move. Returns `file` without `replaces`. */
 export const finishMove: (directory: string, file: NodeFile) => Effect.Effect<NodeFile, DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, { replaces, ...file }: NodeFile) {
     if (replaces === undefined) return file
@@ -32,7 +36,10 @@ export const finishMove: (directory: string, file: NodeFile) => Effect.Effect<No
     return file
   })
 
-/** Deletes them, except for salvaged replicas, which only an operator deletes. Returns the paths of those. */
+/**
+ * Deletes the moved files, except for salvaged replicas, which only an operator may delete. Returns the paths of the
+ * salvaged replicas.
+ */
 export const deleteDamaged: (
   directory: string,
   directoryId: string

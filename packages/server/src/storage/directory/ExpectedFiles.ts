@@ -1,9 +1,9 @@
 /**
- * Lets a cluster member notice that its checkpoint or the end of its write-ahead log is gone. Without them it would start, and would have
- * forgotten what it promised and acknowledged.
+ * Lets a cluster member detect that its checkpoint or the end of its write-ahead log is missing. Otherwise it would
+ * start normally, having forgotten what it promised and acknowledged.
  *
- * Each of the two is evidence of the other. The checkpoint names an address that the log has reached, and the empty file
- * `wal/has-checkpoint` says that a checkpoint was written. The first start writes both.
+ * Each of the two is evidence that the other existed. The checkpoint contains an address that the WAL has reached, and
+ * the empty file `wal/has-checkpoint` shows that a checkpoint was written. The first startup writes both.
  */
 import { Data, Effect } from "effect"
 import { attemptDisk, Disk, type DiskError, writeWhole } from "../../io/Disk.ts"
@@ -15,7 +15,10 @@ const HAS_CHECKPOINT = "has-checkpoint"
 
 export class CheckpointLost extends Data.TaggedError("CheckpointLost")<{ readonly message: string }> {}
 
-/** Before the log is opened: the address that it must reach, or undefined if it need not exist. Changes nothing. */
+/**
+ * Returns the address that the WAL must reach, or undefined if the WAL need not exist. Call it before opening the WAL.
+ * Read-only.
+ */
 export const expectedWalEnd: (
   directory: string
 ) => Effect.Effect<number | undefined, CheckpointLost | StorageError | DiskError, Disk> = Effect.fnUntraced(function* (
@@ -28,16 +31,16 @@ export const expectedWalEnd: (
     attemptDisk(() => readCheckpoint(disk, directory)),
     (error) => {
       if (!(error instanceof StorageError)) return Effect.die(error)
-      return Effect.fail(error.isDamage === true ? lost("fails its checksum") : error)
+      return Effect.fail(error.isDamage === true ? lost("has an invalid checksum") : error)
     }
   )
   const isExpected = yield* attemptDisk(() => disk.list(disk.join(directory, "wal")).includes(HAS_CHECKPOINT))
-  // The last checkpoint of an older release may be ahead of the log.
+  // The last checkpoint of an older release may be ahead of the WAL.
   if (checkpoint !== undefined) return isExpected ? checkpoint.address : 0
   return isExpected ? yield* lost("is missing") : undefined
 })
 
-/** After the log is opened: from now on, each start expects both. */
+/** Makes every later startup expect both the checkpoint and the WAL. Call it after opening the WAL. */
 export const expectFiles = (directory: string, log: Wal["Service"]): Effect.Effect<void, DiskError, Disk> =>
   Effect.flatMap(Disk, (disk) =>
     attemptDisk(() => {
@@ -48,7 +51,8 @@ export const expectFiles = (directory: string, log: Wal["Service"]): Effect.Effe
         const empty = encodeCheckpoint({ address: 0, clean: false, partitions: [] }, disk.crc32)
         writeWhole(disk, directory, CHECKPOINT_FILE, empty)
       } else {
-        // An older release's checkpoint that is ahead of the log: a start that ends before its first block would leave it so.
+        // An older release's checkpoint may be ahead of the WAL, and would stay ahead if this process stopped before
+        // writing its first block.
         if (checkpoint.address > (log.segments().findLast(({ sealed }) => sealed)?.endAddress ?? 0)) return
         disk.syncDirectory(directory)
       }
@@ -57,7 +61,10 @@ export const expectFiles = (directory: string, log: Wal["Service"]): Effect.Effe
     })
   )
 
-/** For a node that runs without fsync: after a power cut its checkpoint may be ahead of its log, also if the next start is durable. */
+/**
+ * Removes the expectation, for a node that runs without fsync. After a power loss, its checkpoint may be ahead of its
+ * WAL, even if the next run uses fsync.
+ */
 export const expectNoFiles = (directory: string): Effect.Effect<void, DiskError, Disk> =>
   Effect.flatMap(Disk, (disk) =>
     attemptDisk(() => {

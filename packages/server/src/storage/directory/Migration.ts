@@ -1,14 +1,14 @@
 /**
- * The way of a data directory from the format that it has to the one of this program.
+ * Migrates a data directory from its current format to the format of this version.
  *
- * A change of the format is a new number in `NodeFile` and one step here, from N to N+1. The steps that are due run in order
- * when all of the node's partitions are open and nobody is served yet. After each, `node.json` names the new format: that
- * rename is the only moment at which the format changes.
+ * A format change needs a new number in `NodeFile` and one step here, from N to N+1. Pending steps run in order, after
+ * all of the node's partitions are open and before any client is served. After each step, `node.json` is replaced with
+ * the new format number. That rename is the only moment at which the format changes.
  *
- * So a step must leave, wherever it is interrupted, a directory that is whole for readers of format N, and must come to the
- * same end when it begins again, also after such a reader has written to it. What has to be thrown away is a step of its own,
- * behind the one that copies it. What is read before the partitions are open (the write-ahead log, names of files) cannot
- * wait for a step: its reader takes both forms.
+ * Wherever a step is interrupted, it must therefore leave a directory that is valid in format N. Running it again must
+ * give the same result, even if a format N version has written to the directory in between. Deleting old data must be a
+ * separate step, after the step that copies it. Data that is read before the partitions are open (the write-ahead log,
+ * file names) cannot wait for a step, so its reader must accept both formats.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Data, Effect } from "effect"
@@ -16,9 +16,9 @@ import type { Disk, DiskError } from "../../io/Disk.ts"
 import { FORMAT, FORMAT_OLDEST, type NodeFile, writeNodeFile } from "./NodeFile.ts"
 
 export interface MigrationStep<R> {
-  /** The format that it begins with; it ends with the next one. */
+  /** The format that this step starts from. It produces the next format. */
   readonly from: number
-  /** Continues "The data directory is being updated: ". */
+  /** A description that completes the log line "Upgrading the data directory from format N to N+1: ". */
   readonly what: string
   readonly run: Effect.Effect<void, { readonly message: string }, R>
 }
@@ -29,11 +29,11 @@ export class MigrationFailed extends Data.TaggedError("MigrationFailed")<{
   readonly reason: string
 }> {
   override get message() {
-    return `The data directory ${this.directory} could not be brought from format ${this.from} to ${this.from + 1}: ${this.reason}. Nothing in it is lost. Mend the cause and start again, or go on with a version that knows format ${this.from}.`
+    return `Cannot upgrade the data directory ${this.directory} from format ${this.from} to ${this.from + 1}: ` + `${this.reason}. No data was lost. Fix the cause and start again, or keep using a version that supports ` + `format ${this.from}.`
   }
 }
 
-/** Runs what is due, and answers the format that the directory then has. */
+/** Runs the pending steps and returns the directory's resulting format. */
 export const migrate: <R>(
   directory: string,
   file: NodeFile,
@@ -45,11 +45,11 @@ export const migrate: <R>(
 ) {
   assert(
     steps.length === FORMAT - FORMAT_OLDEST && steps.every((step, i) => step.from === FORMAT_OLDEST + i),
-    "every format that can be opened needs its step to the next one"
+    "every supported format needs a migration step to the next format"
   )
   for (const { from, what, run } of steps) {
     if (from < file.format) continue
-    yield* Effect.logInfo(`The data directory is being updated from format ${from} to ${from + 1}: ${what}.`)
+    yield* Effect.logInfo(`Upgrading the data directory from format ${from} to ${from + 1}: ${what}.`)
     yield* Effect.mapError(run, ({ message }) => new MigrationFailed({ directory, from, reason: message }))
     yield* writeNodeFile(directory, { ...file, format: from + 1 })
   }

@@ -1,22 +1,22 @@
 /**
- * `node.json` in the data directory: who this directory belongs to.
+ * `node.json` identifies the node and cluster that a data directory belongs to.
  *
- * `{ format, clusterId, nodeId, directoryId, incarnation }`. The directory id is random, made when the directory is formatted;
- * the incarnation counts its starts and is on disk, one higher, before the node does anything that others can see. The file
- * is replaced as a whole, so that a crash leaves the old or the new one.
+ * It contains `{ format, clusterId, nodeId, directoryId, incarnation }`. The directory id is generated randomly when
+ * the directory is formatted. The incarnation counts startups, and is incremented on disk before the node does anything
+ * externally visible. The file is replaced atomically, so a crash leaves either the old or the new version.
  *
- * A format that is older than this program's stays in the file until `Migration` has done its step.
+ * An older format number stays in the file until `Migration` has run its step.
  *
- * It deliberately never repairs: a file that cannot be read, or of an unknown format, or of another node is refused with a
- * sentence, since a directory that is taken for an empty one would forget what the node has promised.
+ * This module deliberately never repairs the file. It rejects a file that is unreadable, has an unknown format or
+ * belongs to another node, because treating the directory as empty would make the node forget its promises.
  */
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { Data, Effect, Predicate, Random } from "effect"
 import { Disk, DiskError, readWhole, writeWhole } from "../../io/Disk.ts"
 
-/** What this program makes of every directory; `Migration` has the steps to it. */
+/** The current format. `Migration` upgrades older directories to it. */
 export const FORMAT = 7
-/** The oldest one that it opens. */
+/** The oldest format that this version can open. */
 export const FORMAT_OLDEST = 2
 export const NODE_FILE = "node.json"
 
@@ -26,12 +26,12 @@ export interface NodeFile {
   readonly nodeId: number
   readonly directoryId: string
   readonly incarnation: number
-  /** The ID that the directory had before, while its damaged files are being moved aside (`DamagedFiles`). */
+  /** The directory's previous ID, set while its damaged files are being moved aside (`DamagedFiles`). */
   readonly replaces?: string
 }
 
 export const MOVE_INTERRUPTED =
-  "the node stopped while it moved damaged files aside. Start it with its --peer list, so that the cluster refills it."
+  "the node stopped while moving damaged files aside. Start it with its --peer list, so that it is rebuilt " + "from the cluster."
 
 export class NodeFileRefused extends Data.TaggedError("NodeFileRefused")<{
   readonly path: string
@@ -44,22 +44,25 @@ export class NodeFileRefused extends Data.TaggedError("NodeFileRefused")<{
 
 export interface NodeIdentity {
   readonly nodeId: number
-  /** Refused when the directory belongs to another cluster. Absent: the directory's own, or a new random one. */
+  /**
+   * The expected cluster id. A directory of another cluster is rejected. Defaults to the directory's id, or to a new
+   * random id.
+   */
   readonly clusterId?: string | undefined
   /**
-   * Among peers: the starts of a new directory are counted from the seconds of the clock, so that a node that comes back with an
-   * empty disk is newer than the process that had its id before.
+   * Whether the node is in a cluster. A new directory's incarnation then starts at the current Unix time in seconds, so
+   * a node that returns with an empty disk is newer than the process that had its id before.
    */
   readonly hasPeers?: boolean
 }
 
-/** No Schema: a node alone would load it for these five fields only, at each start. */
+/** Avoids Schema, which a standalone node would load on every startup only for these five fields. */
 const isNodeFile = (json: unknown): json is NodeFile =>
   Predicate.isObject(json) &&
   [json.format, json.nodeId, json.incarnation].every(Number.isSafeInteger) &&
   [json.clusterId, json.directoryId].every(Predicate.isString)
 
-/** Opens or formats the directory and begins a new incarnation. */
+/** Opens or formats the directory and starts a new incarnation. */
 export const openNodeFile: (
   directory: string,
   identity: NodeIdentity
@@ -81,7 +84,7 @@ export const openNodeFile: (
   return next
 })
 
-/** Replaces the file: a crash leaves the old or the new one. */
+/** Replaces the file atomically. */
 export const writeNodeFile: (directory: string, file: NodeFile) => Effect.Effect<void, DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, file: NodeFile) {
     const disk = yield* Disk
@@ -90,7 +93,10 @@ export const writeNodeFile: (directory: string, file: NodeFile) => Effect.Effect
     yield* tryDisk(() => writeWhole(disk, directory, NODE_FILE, new TextEncoder().encode(text)))
   })
 
-/** Makes the directory another disk of the same node. Its starts must count higher than those of the disk before. */
+/**
+ * Gives the directory a new identity, as if the node had a new disk. Its incarnations must be higher than those of the
+ * old identity.
+ */
 export const replaceNodeFile: (directory: string, old: NodeFile) => Effect.Effect<void, DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, old: NodeFile) {
     const next = yield* formatted({ nodeId: old.nodeId, clusterId: old.clusterId, hasPeers: true })
@@ -98,24 +104,24 @@ export const replaceNodeFile: (directory: string, old: NodeFile) => Effect.Effec
     yield* writeNodeFile(directory, { ...next, incarnation, replaces: old.directoryId })
   })
 
-/** Changes nothing. */
+/** Reads and validates the file without changing anything. */
 export const readNodeFile = Effect.fnUntraced(function* (disk: Disk["Service"], path: string) {
   const text = yield* tryDisk(() => new TextDecoder().decode(readWhole(disk, path)))
   const json = yield* Effect.try({
     try: (): unknown => JSON.parse(text),
-    catch: () => new NodeFileRefused({ path, reason: "it is not JSON. Restore it, or format the directory anew." })
+    catch: () => new NodeFileRefused({ path, reason: "it is not valid JSON. Restore it, or start with an empty data directory." })
   })
   const format = typeof json === "object" && json !== null && "format" in json ? json.format : undefined
   if (typeof format === "number" && Number.isInteger(format) && !(format >= FORMAT_OLDEST && format <= FORMAT)) {
     const advice =
       format > FORMAT
-        ? "A newer version has written it: start that one, or a later one"
-        : "Start the version that wrote it, and copy the topics to a new directory with a client"
-    const reason = `it has format ${format}, and this program knows formats ${FORMAT_OLDEST} to ${FORMAT}. ${advice}.`
+        ? "A newer version wrote it: run that version or a later one"
+        : "Run the version that wrote it, and use a client to copy the topics to a new directory"
+    const reason = `it has format ${format}, but this version supports formats ${FORMAT_OLDEST} to ${FORMAT}. ${advice}.`
     return yield* new NodeFileRefused({ path, reason })
   }
   if (!isNodeFile(json)) {
-    return yield* new NodeFileRefused({ path, reason: "fields are missing. Restore it, or format the directory anew." })
+    return yield* new NodeFileRefused({ path, reason: "required fields are missing. Restore it, or start with an empty data directory." })
   }
   return json
 })
@@ -138,7 +144,7 @@ const uuid = Effect.gen(function* () {
 
 const conflict = (held: NodeFile, identity: NodeIdentity): string | undefined => {
   if (held.nodeId !== identity.nodeId) {
-    return `the directory belongs to node ${held.nodeId}, and this is node ${identity.nodeId}. Give each node its own directory.`
+    return `the directory belongs to node ${held.nodeId}, but this is node ${identity.nodeId}. Give each node its own ` + "directory."
   }
   if (held.replaces !== undefined && identity.hasPeers !== true) return MOVE_INTERRUPTED
   return clusterIdConflict(held.clusterId, identity.clusterId)
@@ -147,7 +153,7 @@ const conflict = (held: NodeFile, identity: NodeIdentity): string | undefined =>
 export const clusterIdConflict = (held: string, configured: string | undefined): string | undefined =>
   configured === undefined || configured === held
     ? undefined
-    : `the directory belongs to cluster ${held}, and this node is set to cluster ${configured}. Set --cluster-id (CLUSTER_ID) to ${held}, or give the node an empty data directory.`
+    : `the directory belongs to cluster ${held}, but this node is configured for cluster ${configured}. Set ` + `--cluster-id (CLUSTER_ID) to ${held}, or give the node an empty data directory.`
 
 const tryDisk = <A>(run: () => A): Effect.Effect<A, DiskError> =>
   Effect.suspend(() => {

@@ -1,8 +1,8 @@
 /**
- * Who this node is, once its data directory is locked and its `node.json` has been read or made.
+ * The node's identity, available once its data directory is locked and its `node.json` has been read or created.
  *
- * The lock comes first and goes last. A directory that holds somebody else's files is refused: a broker that is started in
- * the wrong place must not mix its files with theirs.
+ * The lock is acquired first and released last. A directory that contains unrelated files is rejected, so that a broker
+ * started in the wrong place does not mix its files with them.
  */
 import { LEFT_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { Context, Effect, Layer } from "effect"
@@ -12,25 +12,34 @@ import { finishMove } from "./DamagedFiles.ts"
 import { NODE_FILE, type NodeFile, NodeFileRefused, openNodeFile } from "./NodeFile.ts"
 import { makeRoomForStart } from "./Reserve.ts"
 
-/** Entries that a directory may hold without being somebody's: what a crash during the formatting leaves, a fresh file system, first users. */
+/**
+ * Entries that an otherwise empty directory may contain: leftovers of a crash during formatting, `lost+found`, and the
+ * initial users.
+ */
 const HARMLESS: ReadonlySet<string> = new Set([NODE_FILE, `${NODE_FILE}.tmp`, "lock", "lost+found", LEFT_USERS])
 
 export interface NodeIdentityOptions {
   readonly directory: string
   readonly nodeId: number
-  /** False for a node in memory: nobody can share its directory. */
+  /** Whether to lock the directory. False for an in-memory node, whose directory cannot be shared. */
   readonly lock: boolean
   readonly hasPeers?: boolean
-  /** The configured id. With peers `cluster/Formation` checks it, because the cluster's id is then in another file. */
+  /**
+   * The configured cluster id. In a cluster, `cluster/Formation` checks it, because the id is then stored in another
+   * file.
+   */
   readonly clusterId?: string | undefined
 }
 
 export class NodeIdentity extends Context.Service<
   NodeIdentity,
   NodeFile & {
-    /** This start formatted the directory. */
+    /** Whether this startup formatted the directory. */
     readonly fresh: boolean
-    /** Why the directory is no longer this node's, or undefined: asked before anything written is promised. */
+    /**
+     * Returns why this node no longer owns the directory, or undefined if it still does. Check it before acknowledging
+     * a write.
+     */
     readonly lockLost: () => string | undefined
   }
 >()("chronik/NodeIdentity") {
@@ -52,14 +61,14 @@ const make = Effect.fnUntraced(function* (options: NodeIdentityOptions) {
   return { ...file, fresh, lockLost: claim.lost }
 })
 
-/** Makes the directory where there is none. Whether it is still to be formatted. */
+/** Creates the directory if necessary. Returns whether it still has to be formatted. */
 const prepare = (disk: Disk["Service"], directory: string): Effect.Effect<boolean, NodeFileRefused | DiskError> =>
   Effect.suspend((): Effect.Effect<boolean, NodeFileRefused | DiskError> => {
     try {
       disk.makeDirectory(directory, 0o700)
       const entries = disk.list(directory)
       if (entries.includes(NODE_FILE)) {
-        // Before the lock, which writes a file.
+        // This must happen before locking, which writes a file.
         makeRoomForStart(disk, disk.join(directory, "wal"))
         return Effect.succeed(false)
       }
@@ -69,7 +78,7 @@ const prepare = (disk: Disk["Service"], directory: string): Effect.Effect<boolea
       return Effect.fail(
         new NodeFileRefused({
           path: disk.join(directory, NODE_FILE),
-          reason: `there is no such file, but others (${named}). Give the broker an empty directory, or restore the file if these are its data.`
+          reason: `the file does not exist, but the directory is not empty (${named}). Give the broker an empty ` + "directory, or restore the file if this is the broker's data."
         })
       )
     } catch (error) {

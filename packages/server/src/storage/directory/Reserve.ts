@@ -1,32 +1,41 @@
 /**
- * Space that a data directory keeps for itself, so that a broker whose own topics have filled the disk can start and delete
- * some of them.
+ * The reserve is disk space that a data directory sets aside, so that a broker whose topics have filled the disk can
+ * still start and delete some of them.
  *
- * `wal/reserve` is a file of written zeroes. A start that finds the disk full makes it shorter by what a start needs; it grows
- * again, a slice at a time, when the write-ahead log has all that it wants. Besides, the log never takes the last few megabytes
- * of the disk, which are for small files: checkpoints, snapshots, names. A directory that has never held as much as a
- * segment of the log has no reserve yet.
+ * `wal/reserve` is a file filled with zeros. If the disk is full at startup, the file is shortened by the amount that
+ * startup needs. It grows back, one slice at a time, once the write-ahead log has all the space that it needs. In
+ * addition, the WAL never uses the last few megabytes of the disk, which are left for checkpoints, snapshots and
+ * directory entries. A directory that has never held a full WAL segment has no reserve yet.
  *
- * A running node draws on it for metadata and for the other frames by which it frees space. It deliberately frees nothing for new
- * records: a full disk refuses them until there is room.
+ * A running node draws on the reserve for metadata and for other WAL records that free space. It deliberately does not
+ * use it for new client records: a full disk rejects those until space is available.
  */
 import type { Disk, DiskFile } from "../../io/Disk.ts"
 
 const MIB = 1 << 20
-/** A new head of the log, and the small files that a start writes. The log leaves as much free. */
+/** The space for a new WAL head segment and the small files that startup writes. The WAL leaves this much free. */
 export const START_BYTES = 4 * MIB
 
 const pathOf = (disk: Disk["Service"], walDirectory: string) => disk.join(walDirectory, "reserve")
 
-/** Whether so many bytes may be written for the log without touching what small files need. True where nobody knows. */
+/**
+ * Returns whether the WAL may write `bytes` without using the space kept for small files. Returns true if the free
+ * space is unknown.
+ */
 export const leavesRoom = (disk: Disk["Service"], walDirectory: string, bytes: number): boolean =>
   (disk.space(walDirectory)?.usableBytes ?? Number.POSITIVE_INFINITY) >= bytes + START_BYTES
 
-/** Before anything is written at a start. Answers the bytes that it gave free. Throws `DiskError`. */
+/**
+ * Frees space for startup if necessary, and returns the bytes freed. Call it before writing anything. Throws
+ * `DiskError`.
+ */
 export const makeRoomForStart = (disk: Disk["Service"], walDirectory: string): number =>
   leavesRoom(disk, walDirectory, 0) ? 0 : shrink(disk, walDirectory, START_BYTES, 0)
 
-/** Frees a small part for the log and leaves enough for a start. Returns the bytes freed. Throws `DiskError`. */
+/**
+ * Frees a small part of the reserve for the WAL, keeping enough for a startup. Returns the bytes freed. Throws
+ * `DiskError`.
+ */
 export const drawOnReserve = (disk: Disk["Service"], walDirectory: string, segmentBytes: number): number => {
   const part = segmentBytes / 16
   return shrink(disk, walDirectory, Math.min(MIB, part), Math.min(START_BYTES, part))
@@ -47,14 +56,17 @@ const shrink = (disk: Disk["Service"], walDirectory: string, bytes: number, kept
   }
 }
 
-/** What is to become part of the reserve: to be allocated, synced and closed. */
+/** The next part of the reserve. The caller must allocate, sync and close it. */
 export interface ReserveSlice {
   readonly file: DiskFile
   readonly position: number
   readonly length: number
 }
 
-/** The next slice of the reserve, up to `wholeBytes`; undefined when it is whole or the disk has no room for it. Throws `DiskError`. */
+/**
+ * Opens the next slice of the reserve, up to `wholeBytes` in total. Returns undefined if the reserve is complete or the
+ * disk has no space. Throws `DiskError`.
+ */
 export const openReserve = (
   disk: Disk["Service"],
   walDirectory: string,

@@ -1,17 +1,21 @@
 /**
- * `partitions.checkpoint`: what is known of each partition besides its batches, at one WAL address.
+ * `partitions.checkpoint` holds the state of each partition, apart from its batches, as of one WAL address.
  *
- * Log start, high watermark note and leader epochs are written into the WAL as they change. Before a WAL segment that holds
- * such a frame is recycled a checkpoint taken at or after it must be on disk; one checkpoint serves for all segments before
- * its address, so it is written about once a round of the WAL. Recovery takes it and skips frames below its address.
+ * The log start offset, high watermark and leader epochs are written to the WAL as they change. Before a WAL segment
+ * that holds such a record is recycled, a checkpoint taken at or after that record must be on disk. One checkpoint
+ * covers all segments before its address, so it is written about once per cycle of the WAL. Recovery loads it and skips
+ * the WAL records below its address.
  *
- * After a clean stop it also holds what else recovery would have to find out (`clean`): files, WAL index and producers, so
- * that the start reads neither directories nor the WAL. That part is used once: the start replaces it.
+ * After a clean shutdown, it also holds what recovery would otherwise have to work out (`clean`): the files, the WAL
+ * index and the producers. Startup then reads neither the directories nor the WAL. That part is used only once, because
+ * startup replaces it.
  *
- * **Shape** little-endian: magic u32 "CKPR", CRC-32 of the rest u32, then float64 numbers throughout, lists behind their
- * length; a producer state is its length in bytes and its bytes, filled up to 8. Plain numbers and no schema, because ten
- * thousand partitions are read back in a start. Written beside, synced, renamed.
- * A damaged one stops the start: going on without it would bring removed records back and forget epochs.
+ * **Format** Little-endian: magic u32 "CKPR", a u32 CRC-32 of the rest, then only float64 numbers. Lists are prefixed
+ * with their length. A producer state is its length in bytes followed by its bytes, padded to a multiple of 8. It uses
+ * plain numbers and no schema, because startup may read 10,000 partitions. The file is written under a temporary name,
+ * synced and renamed.
+ *
+ * A damaged checkpoint fails startup, because continuing without it would bring back deleted records and lose epochs.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { type Disk, readWhole } from "../../io/Disk.ts"
@@ -19,26 +23,31 @@ import { StorageError } from "./SegmentsContext.ts"
 
 export const CHECKPOINT_FILE = "partitions.checkpoint"
 const MAGIC = 0x5250_4b43
-/** "CKPC", without what a replica has promised, and when it began. */
+/** "CKPC": the format without a replica's promised epoch and the offset at which it was created. */
 const MAGIC_BEFORE_REPLICAS = 0x4350_4b43
-/** "CKP2", without what is known of compaction. More than one bit apart: a flipped one must not make one the other. */
+/**
+ * "CKP2": the format without compaction state. The magic numbers differ in more than one bit, so a bit flip cannot turn
+ * one into another.
+ */
 const MAGIC_BEFORE_COMPACTION = 0x3250_4b43
 const MAGICS = [MAGIC, MAGIC_BEFORE_REPLICAS, MAGIC_BEFORE_COMPACTION]
 const HEADER_BYTES = 8
 const NUMBER_BYTES = 8
-/** Numbers of one file in `CleanPartition.files`. */
+/** The number of values per file in `CleanPartition.files`. */
 const FILE_FIELDS = 6
-/** Values of one field. Format 6 knows only the first, and reads any other as "not dropped". */
+/** The values of the state field. Format 6 knows only `DROPPED`, and reads any other value as "not dropped". */
 const DROPPED = 1
 const HAS_PRODUCERS = 2
 
 export interface CleanPartition {
   readonly logEndOffset: number
-  /** A file: base, end, size, largest timestamp, its offset, first timestamp (-2: unknown). */
+  /**
+   * For each file: base offset, end offset, size, largest timestamp, its offset, and first timestamp (-2 if unknown).
+   */
   readonly files: ReadonlyArray<ReadonlyArray<number>>
-  /** A batch in the WAL: base, end, address, length, largest timestamp; flat. */
+  /** For each batch in the WAL, flattened: base offset, end offset, address, length, and largest timestamp. */
   readonly batches: ReadonlyArray<number>
-  /** `ProducerState.encode`; empty for none. */
+  /** The result of `ProducerState.encode`, or empty if there are no producers. */
   readonly producers: Uint8Array
 }
 
@@ -46,24 +55,33 @@ export interface PartitionEntry {
   readonly stream: number
   readonly logStartOffset: number
   readonly highWatermark: number
-  /** Where the files ended: the log never ends before. */
+  /** The end offset of the segment files. The log never ends before it. */
   readonly settledOffset: number
-  /** Up to where the log was compacted, and when its first tombstone may go (Infinity: there is none). */
+  /**
+   * The offset up to which the log is compacted, and when its first tombstone may be removed (Infinity if there is
+   * none).
+   */
   readonly cleanedOffset: number
   readonly deleteHorizonMillis: number
-  /** What the replica has promised, and the metadata offset at which its log began here or, `dropped`, ended. */
+  /**
+   * The epoch that the replica has promised, and the metadata offset at which its log was created on this node or, if
+   * `dropped`, removed.
+   */
   readonly promised: number
   readonly hostedAt: number
   readonly dropped: boolean
-  /** The log had producer state. If no snapshot exists, a start must then read the files. Never set together with `dropped`. */
+  /**
+   * Whether the log had producer state. If so and no snapshot exists, recovery must read the files. Never set together
+   * with `dropped`.
+   */
   readonly hasProducers: boolean
-  /** epoch, start, epoch, start, … */
+  /** Flattened pairs of leader epoch and start offset. */
   readonly epochs: ReadonlyArray<number>
   readonly clean?: CleanPartition | undefined
 }
 
 export interface CheckpointContent {
-  /** Everything below is reflected in it. */
+  /** The WAL address below which the checkpoint reflects every record. */
   readonly address: number
   readonly clean: boolean
   readonly partitions: ReadonlyArray<PartitionEntry>
@@ -96,7 +114,10 @@ export const encodeCheckpoint = (content: CheckpointContent, crc32: Disk["Servic
   return bytes
 }
 
-/** undefined when there is none. Throws `StorageError` when it is damaged, `DiskError` when it cannot be read. */
+/**
+ * Reads the checkpoint, or returns undefined if there is none. Throws `StorageError` if it is damaged and `DiskError`
+ * if it cannot be read.
+ */
 export const readCheckpoint = (disk: Disk["Service"], directory: string): CheckpointContent | undefined => {
   const path = disk.join(directory, CHECKPOINT_FILE)
   if (!disk.exists(path)) return undefined
@@ -108,13 +129,13 @@ export const readCheckpoint = (disk: Disk["Service"], directory: string): Checkp
       path,
       isDamage,
       reason:
-        "the checkpoint is damaged or of another version. Do not replace it with an older copy. In a cluster, start this node with an empty data directory. On a single node, restore the whole data directory from a backup."
+        "the checkpoint is damaged or was written by another version. Do not replace it with an older copy. In " + "a cluster, start this node with an empty data directory. On a single node, restore the whole data " + "directory from a backup."
     })
   }
   return decode(new Input(bytes), view.getUint32(0, true))
 }
 
-/** The checksum fits: whatever does not fit from here on is a defect. */
+/** Decodes a checkpoint whose checksum is valid, so any inconsistency is a defect. */
 const decode = (input: Input, magic: number): CheckpointContent => {
   const knowsCompaction = magic !== MAGIC_BEFORE_COMPACTION
   const knowsReplicas = magic === MAGIC
@@ -193,7 +214,7 @@ class Output {
   }
 
   end(): void {
-    assert(this.#at === this.#bytes.length, "a checkpoint is exactly as large as it was computed to be")
+    assert(this.#at === this.#bytes.length, "a checkpoint must have exactly its computed size")
   }
 }
 
@@ -223,7 +244,7 @@ class Input {
     return this.numbers(this.number())
   }
 
-  /** A copy: the file's bytes need not live as long. */
+  /** Returns a copy, so that the file's buffer can be freed. */
   bytes(): Uint8Array {
     const length = this.number()
     const value = this.#bytes.slice(this.#at, this.#at + length)
@@ -232,6 +253,6 @@ class Input {
   }
 
   end(): void {
-    assert(this.#at === this.#bytes.length, "a checkpoint that fits its checksum is read to its end")
+    assert(this.#at === this.#bytes.length, "a checkpoint with a valid checksum must be read to its end")
   }
 }

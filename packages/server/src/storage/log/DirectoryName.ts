@@ -1,12 +1,16 @@
 /**
- * Names of the partitions' directories: `<topic>-<partition>.<topic id>`, and `….deleted` once the topic is gone.
+ * The names of partition directories: `<topic>-<partition>.<topic id>`, with the suffix `.deleted` once the topic is
+ * deleted.
  *
- * Partition and topic id name it alone; the topic is there for people. So where all of it would be longer than file systems
- * take, the topic is cut short, and a deleted directory loses characters at its front. A name that has always fitted is
- * never cut: its directory may exist.
+ * The partition number and topic id identify the directory; the topic name is only for people. If the name would exceed
+ * the file system's limit, the topic name is shortened, and a deleted directory's name loses characters at the front. A
+ * name that fits is never shortened, because its directory may already exist.
  */
 
-/** Of ext4, XFS, APFS, NTFS and nearly all others; our names are ASCII, so bytes are characters. */
+/**
+ * The limit of ext4, XFS, APFS, NTFS and nearly all other file systems. The names are ASCII, so one character is one
+ * byte.
+ */
 const NAME_BYTES_MAX = 255
 
 export const DELETED_SUFFIX = ".deleted"
@@ -16,17 +20,20 @@ export const partitionDirectoryName = (topic: string, partition: number, topicId
   return topic.slice(0, NAME_BYTES_MAX - rest.length) + rest
 }
 
-/** What a directory is called from the moment when its topic is deleted until its files are gone. */
+/** Returns the name that a directory has between the deletion of its topic and the removal of its files. */
 export const deletedDirectoryName = (name: string): string =>
   name.slice(Math.max(0, name.length + DELETED_SUFFIX.length - NAME_BYTES_MAX)) + DELETED_SUFFIX
 
-/** The topic id that a directory name ends in; undefined when it is none of ours. */
+/** Returns the topic id at the end of a directory name, or undefined if this is not a partition directory. */
 export const topicIdOfDirectory = (name: string): string | undefined => /^.+-\d+\.([\w-]{22})$/.exec(name)?.[1]
 
-/** Of a replica that has left the node by the metadata entry that ends at `at`. The name says so before the write-ahead log does. */
+/**
+ * Returns the name for a replica that was removed from this node by the metadata entry ending at `at`. The name records
+ * the removal before the WAL does.
+ */
 export const droppedDirectoryName = (stream: number, at: number): string => `${stream}.${at}.dropped${DELETED_SUFFIX}`
 
-/** The same for a failed replica, whose files are kept until a healthy copy exists. */
+/** Like `droppedDirectoryName`, but for a failed replica, whose files are kept until a healthy copy exists. */
 export const keptDirectoryName = (stream: number, at: number): string => `${stream}.${at}.damaged`
 
 export const dropOfDirectory = (name: string): { readonly stream: number; readonly at: number } | undefined => {

@@ -1,10 +1,12 @@
 /**
- * The end of logs on this node: of a deleted topic, of a replica that has left, and what a crash has left of either.
+ * Removes logs from this node: those of deleted topics, those of replicas that have moved away, and what a crash left
+ * of either.
  *
- * A directory is renamed at once and removed later (`Removals`). Of a replica that has left the promise stays, and the metadata offset at
- * which it did: in the directory's new name, in a frame of the WAL, and in checkpoints. `PartitionStores` owns the maps that are changed here.
+ * A directory is renamed immediately and deleted later (`Removals`). When a replica is removed, the node still
+ * remembers its promised epoch and the metadata offset of the removal. That offset is recorded in the directory's new
+ * name, in a WAL record and in checkpoints. `PartitionStores` owns the maps that this module changes.
  *
- * The directory of a failed replica is renamed too, and kept until `deleteKeptLog` or `salvageKeptLog`.
+ * The directory of a failed replica is also renamed, but kept until `deleteKeptLog` or `salvageKeptLog`.
  */
 import { DiskError } from "../../io/Disk.ts"
 import {
@@ -22,13 +24,16 @@ import type { PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
 import { LOG_SUFFIX } from "./SegmentFile.ts"
 import { noteDropped, type StoreContext } from "./SegmentsContext.ts"
 
-/** What was recovered and not yet asked for. */
+/** The recovered logs and directories that have not been opened yet. */
 export interface Recovering {
   readonly streams: Map<number, RecoveredStream>
   readonly directories: Set<string>
 }
 
-/** A crash has come between the end of a replica's files and the note of it: what the WAL has of that log is no log. */
+/**
+ * Completes removals that crashed after renaming the directory but before writing the WAL record. The WAL's data for
+ * such a log is ignored.
+ */
 export const completeDrops = (context: StoreContext, { streams, directories }: Recovering): void => {
   for (const name of directories) {
     const drop = dropOfDirectory(name)
@@ -38,7 +43,7 @@ export const completeDrops = (context: StoreContext, { streams, directories }: R
     }
     if (drop === undefined || (known?.hostedAt ?? 0) >= drop.at) continue
     streams.set(drop.stream, droppedStream(known?.promised ?? 0, drop.at))
-    // Without room for the note the directory is not swept, and tells the next start.
+    // If the WAL has no space for the record, keep the directory, so that the next startup sees the removal.
     if (!noteDropped(context, drop.stream, drop.at)) directories.delete(name)
   }
 }
@@ -62,12 +67,12 @@ export const deleteStore = (
   stores.delete(store.stream)
   context.uncleaned.delete(store)
   const { segments, identity } = store
-  // The settler may have made it just now.
+  // The flusher may have just created the directory.
   const hasDirectory = segments.directoryExists || context.disk.exists(segments.directory)
   segments.abandon()
   if (!hasDirectory) return
   const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
-  // A node that starts may learn of the deletion before it sweeps what nobody has asked for.
+  // A starting node may learn of the deletion before it sweeps unclaimed directories.
   recovering.directories.delete(name)
   try {
     const delayMs = identity.settings().fileDeleteDelayMs
@@ -107,7 +112,7 @@ export const dropRemains = (
   streams.set(stream, droppedStream(known?.promised ?? 0, at))
   if (!noteDropped(context, stream, at)) {
     return context.warn(
-      `What is left here of ${topic}-${partition} stays until the next start: the write-ahead log has no room to note that this node holds it no longer.`
+      `The leftover files of ${topic}-${partition} stay until the next start: the write-ahead log has no space ` + "to record that this node no longer hosts the partition."
     )
   }
   if (!directories.delete(name) || keepIfFailed(context, name, stream, at)) return
@@ -115,8 +120,8 @@ export const dropRemains = (
 }
 
 /**
- * Moves the directory of a failed replica aside, and returns whether it did. If one is kept already, this one is a learner's partial
- * copy, and holds nothing that the leader lacks. Throws `DiskError`.
+ * Moves the directory of a failed replica aside, and returns whether it did. If a directory is already being kept, this
+ * one is a learner's partial copy and holds nothing that the leader lacks. Throws `DiskError`.
  */
 export const keepIfFailed = (
   { disk, directory, keptLogs }: StoreContext,
@@ -132,7 +137,7 @@ export const keepIfFailed = (
   return true
 }
 
-/** A healthy copy has replaced the files that were moved aside. */
+/** Deletes the files that were moved aside, once a healthy copy has replaced them. */
 export const deleteKeptLog = (context: StoreContext, stream: number): void => {
   const { path, at } = context.keptLogs.get(stream)!
   context.keptLogs.delete(stream)
@@ -147,8 +152,9 @@ export const deleteKeptLog = (context: StoreContext, stream: number): void => {
 }
 
 /**
- * On a full disk, kept files give their room to the copy that replaces them. A file is deleted only if the copy has all its offsets: the
- * leader and this node have then verified these batches. The last file stays, because its name does not say where it ends.
+ * Deletes kept files on a full disk, to make space for the copy that replaces them. A file is deleted only if the copy
+ * has all its offsets, because the leader and this node have then verified those batches. The last file stays, because
+ * its name does not show where it ends.
  */
 export const trimKeptLog = ({ disk, keptLogs, removals, warn }: StoreContext, copy: PartitionStore): void => {
   const { path, at } = keptLogs.get(copy.stream)!
@@ -166,7 +172,10 @@ export const trimKeptLog = ({ disk, keptLogs, removals, warn }: StoreContext, co
   }
 }
 
-/** The partition went on without the replicas that were to replace the kept files. They get a name that nothing deletes. */
+/**
+ * Renames the kept files so that nothing deletes them. Used when the partition has continued without the replicas that
+ * were to replace these files.
+ */
 export const salvageKeptLog = (context: StoreContext, stream: number, partition: string): void => {
   const { disk, directory, keptLogs } = context
   const { path, at } = keptLogs.get(stream)!
@@ -192,7 +201,8 @@ export const removeDirectory = (
   doomedName = deletedDirectoryName(name)
 ): void => {
   let doomed = disk.join(directory, doomedName)
-  // A replica that comes and goes may leave a second directory while the first one waits.
+  // A replica that is added and removed again may leave a second directory while the first is still waiting to be
+  // deleted.
   for (let n = 2; disk.exists(doomed); n++) doomed = disk.join(directory, deletedDirectoryName(`${name}.${n}`))
   disk.rename(disk.join(directory, name), doomed)
   removals.later(doomed, delayMs)
@@ -208,7 +218,7 @@ export const sweepOrphans = (
   for (const name of recovering.directories) {
     const isOurs = name.endsWith(DELETED_SUFFIX)
     const topicId = topicIdOfDirectory(name)
-    // A name that we did not make is left alone.
+    // Leave alone any name that the broker did not create.
     if (!isOurs && (topicId === undefined || isKnown(topicId))) continue
     if (isOurs) context.removals.later(context.disk.join(context.directory, name), 0)
     else removeDirectory(context, name, 0)

@@ -1,6 +1,6 @@
 /**
- * `replica-failed.json` in a partition's directory: `{ kind, reason }`. It keeps a failure across restarts, and it leaves with the
- * directory, so it never applies to the next log of the partition.
+ * The failure marker is `replica-failed.json` in a partition's directory, with `{ kind, reason }`. It preserves a
+ * failure across restarts. It moves with the directory, so it never applies to the partition's next log.
  */
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
@@ -9,7 +9,10 @@ import type { Segments } from "./Segments.ts"
 
 export const FAILURE_MARKER = "replica-failed.json"
 
-/** Synchronous: the marker must be on disk before the controller hears of the failure. Without a failure it removes the marker. */
+/**
+ * Writes the marker, or removes it if there is no failure. It is synchronous, because the marker must be on disk before
+ * the controller learns of the failure.
+ */
 export const saveFailure = ({ context, directory }: Segments, failure: ReplicaFailure | undefined): void => {
   const { disk } = context
   try {
@@ -25,13 +28,13 @@ export const saveFailure = ({ context, directory }: Segments, failure: ReplicaFa
   }
 }
 
-/** The failure that an earlier process recorded. A marker that cannot be read counts as the most severe one. */
+/** Returns the failure that an earlier process recorded. An unreadable marker counts as the most severe failure. */
 export const savedFailure = ({ context: { disk }, directory }: Segments): ReplicaFailure | undefined => {
   const path = disk.join(directory, FAILURE_MARKER)
   try {
     if (!disk.exists(path)) return undefined
     const { kind, reason } = JSON.parse(utf8Text(readWhole(disk, path))) as ReplicaFailure
-    // A restart replaces the memory of a broken replica, as it does after a crash.
+    // A restart discards the in-memory state of a broken replica, just as a crash does.
     return { kind: kind === "damaged" || kind === "broken" ? "damaged" : "incomplete", reason: String(reason) }
   } catch (error) {
     return { kind: "incomplete", reason: `Cannot read ${path}: ${String(error)}` }

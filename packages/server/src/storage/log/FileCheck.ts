@@ -1,11 +1,17 @@
-/** Whether the segment files of a log exist and are as long as expected. It verifies no checksum: reads and the scrub do that. */
+/**
+ * Checks that the segment files of a log exist and have the expected size. Checksums are verified by reads and by the
+ * scrub, not here.
+ */
 import { OFFSET_ENTRY_BYTES, OffsetIndex } from "@chronik-effect/core/log/OffsetIndex.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { INDEX_SUFFIX, type Landing, type SegmentFile } from "./SegmentFile.ts"
 import type { Segments } from "./Segments.ts"
 import type { StoreContext } from "./SegmentsContext.ts"
 
-/** Undefined: there is no such file. It opens the file by name, because a cached descriptor outlives a deletion. Throws `DiskError`. */
+/**
+ * Returns a file's size, or undefined if it does not exist. Opens the file by name, because a cached descriptor
+ * outlives a deletion. Throws `DiskError`.
+ */
 export const sizeOnDisk = ({ disk }: StoreContext, path: string): number | undefined => {
   if (!disk.exists(path)) return undefined
   const file = disk.open(path, "read")
@@ -16,13 +22,13 @@ export const sizeOnDisk = ({ disk }: StoreContext, path: string): number | undef
   }
 }
 
-/** A sentence if `size`, the result of `sizeOnDisk`, is too small. */
+/** Returns an error message if `size`, the result of `sizeOnDisk`, shows that the file is missing or too short. */
 export const sizeProblem = (file: SegmentFile, size: number | undefined): string | undefined => {
   if (size === undefined) return `The file ${file.logPath} is missing.`
   return size < file.size ? `The file ${file.logPath} has ${size} bytes instead of ${file.size}.` : undefined
 }
 
-/** A sentence about the first offsets of [`startOffset`, `endOffset`) that no file claims to hold. */
+/** Returns an error message for the first range in [`startOffset`, `endOffset`) that no file covers. */
 export const gapProblem = (
   { files, directory }: Segments,
   startOffset: number,
@@ -40,8 +46,9 @@ const missingOffsets = (directory: string, from: number, to: number): string =>
   `Offsets ${from} to ${to - 1} are missing from the files in ${directory}.`
 
 /**
- * After a crash no list of sizes exists, so a file must end where the next one begins. That reveals a short file, and a missing one
- * behind it. The full index is loaded only if its last entry leads nowhere. Throws `StorageError`, `DiskError`.
+ * Returns an error message if a file does not end where the next one starts. No list of sizes exists after a crash, so
+ * this is how a short file, or a missing file after it, is detected. The full index is loaded only if its last entry
+ * does not lead to the end. Throws `StorageError` or `DiskError`.
  */
 export const endProblem = (file: SegmentFile): string | undefined => {
   const endFrom = (landing: Landing): number => {
@@ -56,7 +63,7 @@ export const endProblem = (file: SegmentFile): string | undefined => {
   const end = endFrom(file.landing(file.endOffset - 1))
   return end >= file.endOffset
     ? undefined
-    : `Offsets ${end} to ${file.endOffset - 1} are missing behind ${file.logPath}.`
+    : `Offsets ${end} to ${file.endOffset - 1} are missing after ${file.logPath}.`
 }
 
 const lastLanding = ({ context, path, baseOffset }: SegmentFile): Landing => {

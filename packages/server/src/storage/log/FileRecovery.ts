@@ -1,9 +1,11 @@
 /**
- * The segment files of one partition at start: as a clean stop has listed them, or as they are found.
+ * Recovers the segment files of one partition at startup, either from the list saved by a clean shutdown or from the
+ * directory.
  *
- * The WAL is right wherever both have an offset: files are cut where the WAL begins (an interrupted settle wrote more) and where a
- * truncation in the WAL says so. The end of the last file is found by its index and a scan of what follows. A gap between files and
- * WAL is never closed: offsets stay, a read of them fails.
+ * If both have an offset, the WAL wins over the files. Files are truncated where the WAL's data starts (an interrupted
+ * flush may have written more), and where a truncation record in the WAL says so. The end of the last file is found
+ * through its index and a scan of the rest. A gap between the files and the WAL is never closed: offsets do not change,
+ * and reading the missing ones fails.
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { CleanPartition } from "./Checkpoint.ts"
@@ -15,7 +17,7 @@ import type { Segments } from "./Segments.ts"
 import { markedStart } from "./StartMarker.ts"
 import type { RecoveredStream } from "./StreamRecovery.ts"
 
-/** Returns a sentence if a file is missing or short. */
+/** Restores the files that a clean shutdown listed. Returns an error message if a file is missing or too short. */
 export const restoreFiles = (segments: Segments, clean: CleanPartition): string | undefined => {
   let firstProblem: string | undefined
   for (const [base, end, size, timestamp, offset, first] of clean.files) {
@@ -41,8 +43,9 @@ const removeFile = (segments: Segments, base: number): void => {
 }
 
 /**
- * Before the files grow from `offset` on. A start after a clean stop reads no directory, and a power cut may have brought back what an
- * unfinished settle had made: once the log has passed such a file, a start after a crash would take it for a part of it.
+ * Removes stray files before the log's files grow from `offset`. Startup after a clean shutdown does not list the
+ * directory, and a power loss may have brought back a file from an unfinished flush. Once the log had grown past such a
+ * file, crash recovery would mistake it for part of the log.
  */
 export const removeStrays = (segments: Segments, offset: number): void => {
   if (segments.hasUnappliedCuts) return
@@ -52,7 +55,10 @@ export const removeStrays = (segments: Segments, offset: number): void => {
   }
 }
 
-/** Ten thousand directories are listed in a start: each once, unless a crash has interrupted a swap in it. */
+/**
+ * Lists the directory after completing interrupted swaps. Startup may list 10,000 directories, so each is listed twice
+ * only if it had such a swap.
+ */
 const namesAfterSwaps = (segments: Segments): ReadonlyArray<string> => {
   const { context, directory } = segments
   const names = context.disk.list(directory)
@@ -61,7 +67,7 @@ const namesAfterSwaps = (segments: Segments): ReadonlyArray<string> => {
   return context.disk.list(directory)
 }
 
-/** Returns a sentence if a file ends before the next one begins. */
+/** Finds the files by listing the directory. Returns an error message if a file ends before the next one starts. */
 export const findFiles = (segments: Segments, recovered: RecoveredStream, walFirst: number): string | undefined => {
   const { context, directory } = segments
   const { disk } = context
@@ -69,7 +75,7 @@ export const findFiles = (segments: Segments, recovered: RecoveredStream, walFir
   const end = Math.min(filesEndMax, walFirst < 0 ? Number.MAX_SAFE_INTEGER : walFirst)
   const bases: Array<number> = []
   const names = namesAfterSwaps(segments)
-  // Batches that the WAL still holds are part of the log again, until retention deletes them once more.
+  // Batches that are still in the WAL become part of the log again, until retention deletes them once more.
   const marked = walFirst < 0 ? markedStart(names) : Math.min(markedStart(names), walFirst)
   recovered.logStartOffset = Math.max(recovered.logStartOffset, marked)
   for (const name of names) {
@@ -80,7 +86,7 @@ export const findFiles = (segments: Segments, recovered: RecoveredStream, walFir
     const base = Number(name.slice(0, -LOG_SUFFIX.length))
     if (!Number.isSafeInteger(base)) continue
     if (base < end) bases.push(base)
-    // Made by a settle that was not finished, or cut: the WAL holds what counts of it.
+    // The file is from an unfinished flush or was truncated away. Any valid part of it is in the WAL.
     else removeFile(segments, base)
   }
   bases.sort((a, b) => a - b)
@@ -99,7 +105,10 @@ export const findFiles = (segments: Segments, recovered: RecoveredStream, walFir
   return undefined
 }
 
-/** Finds where the last file ends, at `endMax` at most. False when nothing is left of it. */
+/**
+ * Finds the end of the last file, at most `endMax`, and truncates the rest. Returns false if nothing is left of the
+ * file.
+ */
 const cutTail = (
   segments: Segments,
   file: SegmentFile,
@@ -116,11 +125,12 @@ const cutTail = (
     return true
   }
   let stopped = file.scan(file.landing(endMax === Number.MAX_SAFE_INTEGER ? endMax : endMax - 1), visit)
-  // The index led astray: it is not synced with the file.
+  // The index entry was wrong, which can happen because the index is not synced with the file.
   if (end === file.baseOffset && stopped > 0) {
     stopped = file.scan({ position: 0, baseOffset: file.baseOffset, lastOffset: -1 }, visit)
   }
-  // A settle was interrupted whose records have been deleted since: the file goes with what is below the log start.
+  // The file is from an interrupted flush of records that have since been deleted. It is removed with the rest of the
+  // data below the log start.
   const isDeleted = end < deletedEnd
   if (stopped < bytes && endMax === Number.MAX_SAFE_INTEGER && !isDeleted) {
     context.report(`No batch continues the log at position ${stopped} of ${bytes} in ${file.logPath}.`)
@@ -128,11 +138,12 @@ const cutTail = (
   file.size = stopped
   file.endOffset = Math.max(end, file.baseOffset)
   file.cutIndexes()
-  // Below what the checkpoint vouches for the scan has met damage, not a torn write: the bytes behind it are kept.
+  // If the scan stopped below the checkpointed offset, it found damage and not a torn write, so the remaining bytes are
+  // kept.
   if (stopped < bytes && endMax !== Number.MAX_SAFE_INTEGER && (end >= settledOffset || isDeleted)) {
     const handle = context.handles.get(file.logPath)
     handle.truncate(stopped)
-    // The note of the truncation may be recycled soon; an interrupted settle is repeated anyway.
+    // Sync a truncation, because its WAL record may be recycled soon. An interrupted flush is repeated anyway.
     if (truncatedTo === endMax) handle.datasyncNow()
   }
   return end > file.baseOffset || stopped > 0 || isDeleted

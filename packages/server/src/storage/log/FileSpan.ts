@@ -1,10 +1,10 @@
 /**
- * Whole batches that lie in one piece in a segment file and go from there to a socket, unread.
+ * A file span is a contiguous run of whole batches in a segment file, which is sent to a socket without being read.
  *
- * Only bytes that a read would not check either: recently written or verified, and so probably in the page cache. Their ends are found by
- * the index and a few headers.
+ * It covers only bytes that a read would not verify either: recently written or verified, and therefore probably in the
+ * page cache. Its ends are found through the index and a few batch headers.
  *
- * **Ownership** nothing is held, so a span is good only in the callback that found it.
+ * **Ownership** A span holds no lease, so it is valid only within the callback that found it.
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Lease } from "../../io/Slabs.ts"
@@ -14,9 +14,9 @@ import type { SegmentFile } from "./SegmentFile.ts"
 import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
 import { readTook, readWentWrong } from "./SlowReads.ts"
 
-/** Below it finding the ends costs what the copy does. */
+/** Below this size, finding the ends costs as much as copying. */
 export const SPAN_BYTES_MIN = 128 * 1024
-/** Twice the usual interval of the index. */
+/** Twice the default index interval. */
 const HEADERS_BYTES = 8 * 1024
 
 export class FileSpan {
@@ -30,7 +30,7 @@ export class FileSpan {
     this.length = length
   }
 
-  /** Answers how many bytes the socket has taken. */
+  /** Sends the span and returns the number of bytes that the socket accepted. */
   sendTo(socket: number): number {
     const { context, logPath } = this.#file
     const started = context.disk.nowMicros()
@@ -39,7 +39,10 @@ export class FileSpan {
     return sent
   }
 
-  /** The bytes behind the first `sent`, in buffers whose leases are added to `leases`. Throws `StorageError`, `DiskError`. */
+  /**
+   * Reads the bytes after the first `sent` into buffers, and adds their leases to `leases`. Throws `StorageError` or
+   * `DiskError`.
+   */
   rest(sent: number, leases: Array<Lease>): ReadonlyArray<Uint8Array> {
     const { context, logPath } = this.#file
     const pieces: Array<Uint8Array> = []
@@ -62,7 +65,10 @@ export class FileSpan {
   }
 }
 
-/** What `PartitionStore.read` would bring, as a span; undefined where that is not one, or not worth it. */
+/**
+ * Returns what `PartitionStore.read` would return, as a span. Returns undefined if a span is not possible or not
+ * worthwhile.
+ */
 export const readSpan = (
   store: PartitionStore,
   offset: number,
@@ -96,7 +102,7 @@ const findSpan = (store: PartitionStore, offset: number, endOffset: number, maxB
   return read
 }
 
-/** Position of the batch that contains `offset`; -1 when it is not found, or has no records. */
+/** Returns the position of the batch that contains `offset`, or -1 if it is not found or has no records. */
 const startOf = (file: SegmentFile, offset: number): number => {
   let start = -1
   const visit = (bytes: Uint8Array, pos: number, position: number): boolean => {
@@ -108,7 +114,7 @@ const startOf = (file: SegmentFile, offset: number): number => {
   return start
 }
 
-/** End of the last batch within both limits; undefined when the file ends before either. */
+/** Returns the end of the last batch within both limits, or undefined if the file ends before either limit. */
 const endOf = (file: SegmentFile, endOffset: number, endPosition: number) => {
   const index = file.offsetIndex()
   const entry = Math.min(index.entryAt(endPosition), index.entryBefore(endOffset - 1))

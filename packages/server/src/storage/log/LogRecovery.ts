@@ -1,8 +1,9 @@
 /**
- * The log of one partition at start, put together in this order: what the WAL says (`StreamRecovery`), large batches that may be torn
- * (`PlacedRecovery`), the files (`FileRecovery`), leader epochs, and producers (`ProducerRecovery`).
+ * Recovers the log of one partition at startup, in this order: the WAL's records (`StreamRecovery`), directly written
+ * batches that may be torn (`PlacedRecovery`), the files (`FileRecovery`), leader epochs, and producers
+ * (`ProducerRecovery`).
  *
- * A file that is missing, short or unreadable fails this replica only. The log keeps its end, and has a gap that reads reject.
+ * A missing, short or unreadable file fails only this replica. The log keeps its end offset, and reads in the gap fail.
  */
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
@@ -23,7 +24,10 @@ import { RecoveredStream } from "./StreamRecovery.ts"
 
 export { collectLogs, type PlacedBatch, type RecoveredLogs, RecoveredStream } from "./StreamRecovery.ts"
 
-/** The store of one partition as its files and `recovered` (undefined: nothing in WAL or checkpoint) have it. */
+/**
+ * Builds a partition's store from its files and from `recovered`, which is undefined if the WAL and the checkpoint have
+ * nothing for it.
+ */
 export const recoverStore = (
   context: StoreContext,
   identity: PartitionIdentity,
@@ -43,7 +47,8 @@ export const recoverStore = (
     const segments = noFiles()
     const { filesEndMax, settledOffset } = recovered
     segments.owesCut = filesEndMax >= settledOffset && filesEndMax < Number.MAX_SAFE_INTEGER
-    // The settler repeats the cut at the log end, which must therefore include all that the files hold below the cut.
+    // The flusher repeats the truncation at the log end, so the log end must include everything that the files hold
+    // below the truncation point.
     if (segments.owesCut && recovered.batches.length === 0) recovered.settledOffset = filesEndMax
     found = { store: makeStore(segments, identity, recovered, recovered.logStartOffset), failure }
     found.store.hasPartialProducers = true
@@ -54,7 +59,10 @@ export const recoverStore = (
   return store
 }
 
-/** The state of the log is unknown, so the replica stops until a start can read its files. Throws any error that is no damage. */
+/**
+ * Turns damage into a replica failure. The log's state is unknown, so the replica stops until a restart can read its
+ * files. Rethrows all other errors.
+ */
 const unreadable = (directory: string, error: unknown): ReplicaFailure => {
   const cause = storageError(directory, error)
   if (!(cause instanceof StorageError && cause.isDamage === true)) throw cause
@@ -81,8 +89,9 @@ const withFiles = (
   if (recovered.clean !== undefined) problem = restoreFiles(segments, recovered.clean)
   else if (directoryExists) problem = findFiles(segments, recovered, walFirst)
   segments.removeBelow(recovered.logStartOffset)
-  // After a crash, a node alone starts its log at its first file: a full disk may have had no room even for a `StartMarker`.
-  // With peers that would make the other replicas delete those records, too. Retention never removes the directory.
+  // After a crash, a standalone node starts its log at its first file, because a full disk may have had no space even
+  // for a `StartMarker`. In a cluster, that would make the other replicas delete those records too. Retention never
+  // removes the directory.
   const keepsStart = context.hasPeers || hasFailed || !directoryExists || recovered.clean !== undefined
   const firstHeld = segments.files.length > 0 ? segments.firstOffset : walFirst
   const logStartOffset = keepsStart ? recovered.logStartOffset : Math.max(recovered.logStartOffset, firstHeld)
@@ -101,7 +110,7 @@ const withFiles = (
     problem === undefined ? undefined : { kind: isCut && context.hasPeers ? "incomplete" : "damaged", reason: problem }
   if (broken !== undefined && isWorse(broken, failure)) failure = broken
   if (isCut && store.noteEnd() < 0) {
-    const reason = "the write-ahead log has no room to note where it ends"
+    const reason = "the write-ahead log has no space to record the log end offset"
     throw new StorageError({ path: segments.directory, reason })
   }
   return { store, failure }
@@ -135,7 +144,7 @@ const makeStore = (
   store.cleanedOffset = recovered.cleanedOffset
   store.deleteHorizonMillis = recovered.deleteHorizonMillis
   store.checkpointed(recovered)
-  // Before any of these frames goes the settler saves what it tells of producers.
+  // The flusher must save the producer state from these WAL records before any of them is recycled.
   for (const { address } of recovered.belowStart) store.touch(address)
   if (recovered.placedAddress >= 0) {
     for (const { address } of recovered.inFiles) store.touch(address)
@@ -172,7 +181,7 @@ const recoverEpochs = (
   if (epochs.size === 0 && segments.files.length > 0 && disk.exists(path)) {
     epochs = LeaderEpochs.decodeText(utf8Text(readWhole(disk, path))) ?? epochs
   }
-  // A marker at the very end is an entry of the log; one beyond it never became durable.
+  // An epoch that starts exactly at the log end is part of the log. One that starts beyond it never became durable.
   epochs.truncateTo(logEndOffset + 1)
   epochs.startAt(logStartOffset)
   return epochs

@@ -1,16 +1,18 @@
 /**
- * The log of one partition as bytes: where each offset lies, whether in the WAL or in segment files, and how to read it.
+ * The stored log of one partition: where each offset is, in the WAL or in segment files, and how to read it.
  *
- * Two tiers, disjoint by offset: segment files below `segments.endOffset`, the WAL (through `index`) from there to the log
- * end. The commit ring is no tier of its own, only the fast way to read the WAL. The settler moves batches from the WAL to
- * files; `read` never sees a batch in both or in none.
+ * There are two tiers with disjoint offsets: segment files below `segments.endOffset`, and the WAL (through `index`)
+ * from there to the log end. The commit ring is not a separate tier, only a fast way to read the WAL. The flusher moves
+ * batches from the WAL to files, and `read` always sees a batch in exactly one tier.
  *
- * A plain class: appending, reading and cutting are synchronous calls on the node's one thread; only what probably needs the
- * disk (`cold`) and the search by timestamp are effects. High watermark and last stable offset belong to `Partition`; this
- * class only knows where bytes begin and end.
+ * This is a plain class. Appends, reads and truncations are synchronous calls on the node's single thread. Only reads
+ * that probably need the disk (`cold`) and timestamp searches are effects. The high watermark and last stable offset
+ * belong to `Partition`; this class knows only where the stored data starts and ends.
  *
- * **Bytes** slices of a `Read` are views of the ring or of pooled buffers: unchanged until its leases are released.
- * **Memory** an idle partition costs a few hundred bytes; 24 bytes a batch in the WAL, and nothing for data in files.
+ * **Bytes** The slices of a `Read` are views of the ring or of pooled buffers, and stay unchanged until its leases are
+ * released.
+ * **Memory** An idle partition costs a few hundred bytes, plus 24 bytes per batch in the WAL. Data in files costs
+ * nothing.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { readInt32 } from "@chronik-effect/core/base/Bytes.ts"
@@ -53,19 +55,28 @@ export { type ColdRead, Read } from "./PartitionStoreRead.ts"
 export type { TimestampedOffset } from "./PartitionStoreTime.ts"
 export { StorageError } from "./SegmentsContext.ts"
 
-/** What retention must ask and tell: provided by `Partition`. Without it the whole log may go, and nobody is told. */
+/**
+ * The callbacks through which storage queries and notifies its `Partition`. Without an owner, retention may delete the
+ * whole log.
+ */
 export interface StoreOwner {
-  /** Retention never removes anything at or beyond it. */
+  /** Retention never removes anything at or above this offset. */
   readonly highWatermark: () => number
-  /** Compaction touches nothing at or beyond it. */
+  /** Compaction never changes anything at or above this offset. */
   readonly lastStableOffset: () => number
-  /** Below it every replica has the log: tombstones there may be forgotten. Absent: there are no others. */
+  /**
+   * The offset below which every replica has the log, so tombstones there may be removed. Absent if there are no other
+   * replicas.
+   */
   readonly heldByAll?: () => number
-  /** Moves the log start where everybody looks for it; calls `PartitionStore.startAt`. */
+  /** Advances the log start offset that clients see, and calls `PartitionStore.startAt`. */
   readonly startAt: (offset: number) => void
-  /** Its files cannot be written, and the log can hold no more for it: offline until the next start. */
+  /**
+   * Called if the files cannot be written and the WAL can hold no more for this partition. It stays offline until the
+   * next startup.
+   */
   readonly refuseAppends?: () => void
-  /** `PartitionStore.failure` has changed. */
+  /** Called when `PartitionStore.failure` has changed. */
   readonly failureChanged?: () => void
 }
 
@@ -74,7 +85,7 @@ export interface PartitionIdentity {
   readonly topicId: string
   readonly partition: number
   readonly stream: number
-  /** Read at each use, so that a changed config counts at once. */
+  /** Read on each use, so that a config change takes effect immediately. */
   readonly settings: () => TopicSettings
 }
 
@@ -83,56 +94,71 @@ export class PartitionStore {
   readonly identity: PartitionIdentity
   readonly producers: ProducerState
   readonly epochs: LeaderEpochs
-  /** Internal to storage: the WAL part and the files. */
+  /** The two tiers: the index of batches in the WAL, and the segment files. Internal to storage. */
   readonly index = new LogIndex()
   readonly segments: Segments
   readonly context: StoreContext
-  /** Internal to storage: how the part in the WAL divides into segments, as far as somebody has asked. */
+  /** The division of the WAL tier into segments, computed on demand. Internal to storage. */
   rolls: SegmentRolls | undefined
   owner: StoreOwner | undefined
-  /** Raised whenever something other than an append changes the log: a settle that began before it is void. */
+  /** Incremented by every log change other than an append. That invalidates any flush that started earlier. */
   version = 0
-  /** Highest offset known to be committed when last noted in the WAL; after a start, what was recovered. */
+  /** The high watermark that was last written to the WAL, or the recovered one after startup. */
   notedHighWatermark = 0
   deleted = false
-  /** Changed by `fail` and `repaired` only. */
+  /** Changed only by `fail` and `repaired`. */
   failure: ReplicaFailure | undefined
-  /** The newest epoch that this replica has promised; 0 on a node alone. */
+  /** The newest epoch that this replica has promised, or 0 on a standalone node. */
   promised = 0
-  /** The metadata offset at which this log began here. Older entries, applied again after a start, do not touch it. */
+  /**
+   * The metadata offset at which this log was created on this node. Older entries that are replayed at startup do not
+   * affect the log.
+   */
   hostedAt = 0
-  /** A former log ended at `hostedAt`, and the WAL may lack the note of that: the only one that hides frames from before a checkpoint. */
+  /**
+   * Whether an earlier log ended at `hostedAt` and the WAL may lack the drop record. Only that record hides WAL records
+   * from before a checkpoint.
+   */
   followsDrop = false
-  /** Below it every key stands once. Known to be so at least: a crash may have forgotten the last pass. */
+  /**
+   * The offset below which each key occurs once. It is a lower bound, because a crash may have lost the result of the
+   * last pass.
+   */
   cleanedOffset = 0
-  /** When the first tombstone below `cleanedOffset` may go; Infinity: there is none. */
+  /** When the first tombstone below `cleanedOffset` may be removed, or Infinity if there is none. */
   deleteHorizonMillis = Number.POSITIVE_INFINITY
 
-  /** The lowest offset at which the log was cut since a pass of compaction last began. */
+  /** The lowest offset to which the log was truncated since the last compaction pass started. */
   cutDuringPass = Number.POSITIVE_INFINITY
 
-  /** The settler writes to its files. */
+  /** Whether the flusher is writing to this log's files. */
   isSettling = false
-  /** Batches have passed the settler by, into files or below the log start: what a start needs of them is yet to be written. */
+  /**
+   * Whether batches have bypassed the flusher, by a direct write or by deletion, and the producer state that recovery
+   * needs from them is not saved yet.
+   */
   owesSnapshot = false
-  /** The start could not read all of the producer state. No snapshot is written, so that the next start can try again. */
+  /**
+   * Whether recovery could not read all of the producer state. No snapshot is then written, so that the next startup
+   * can try again.
+   */
   hasPartialProducers = false
-  /** The checkpoint tells a start to expect a snapshot. */
+  /** Whether the checkpoint tells recovery to expect a snapshot. */
   checkpointHasProducers = false
-  /** Of `producers.rewinds`: so many are known to be durable in the WAL. */
+  /** How many of `producers.rewinds` are known to be durable in the WAL. */
   durableRewinds = 0
-  /** Frames that bound the files, once a large batch has come. */
+  /** The WAL records that bound the files. Set after the first direct write. */
   bounds: PlacedBounds | undefined
 
-  /** `cleanedOffset` as the checkpoint has it. */
+  /** The value of `cleanedOffset` in the checkpoint. */
   checkpointedCleanedOffset = 0
 
   #checkpointedOffset = 0
   #logStartOffset: number
   #logEndOffset: number
-  /** WAL segment of the newest frame: the settler is told once a segment. */
+  /** The WAL segment of the newest record, so that the flusher is notified once per segment. */
   #walSegment = -1
-  /** Address of the newest frame that is no batch, and of the newest that notes a log start. */
+  /** The addresses of the newest control record and of the newest log start record. */
   #controlAddress = -1
   #logStartAddress = -1
 
@@ -159,7 +185,7 @@ export class PartitionStore {
     this.epochs = recovered.epochs
   }
 
-  /** Below it a start believes the files and does not look into the WAL: what is there may be replaced. */
+  /** The offset below which recovery trusts the files and ignores the WAL. Files below it may be replaced. */
   get checkpointedOffset(): number {
     return this.#checkpointedOffset
   }
@@ -175,11 +201,11 @@ export class PartitionStore {
   get logEndOffset(): number {
     return this.#logEndOffset
   }
-  /** It ends where every log begins: without a record, in epoch 0. */
+  /** Whether the log is in its initial state: no records, in epoch 0. */
   get isBlank(): boolean {
     return this.#logEndOffset === 0 && this.epochs.latestEpoch <= 0
   }
-  /** Bytes of batches in files and WAL: DescribeLogDirs. */
+  /** The size of all batches in files and in the WAL, for DescribeLogDirs. */
   get sizeBytes(): number {
     let bytes = this.segments.bytes
     for (let i = 0; i < this.index.size; i++) bytes += this.index.length(i)
@@ -187,10 +213,12 @@ export class PartitionStore {
   }
 
   /**
-   * Appends the batch `bytes[start, end)` at the log end: copied into the ring or, a large one, written to its file. Answers the
-   * address of its frame, or -1 when there is no room: wait and try again.
+   * Appends the batch `bytes[start, end)` at the log end. It is copied into the ring or, if it is large, written
+   * directly to its segment file. Returns the address of its WAL record, or -1 if there is no space; in that case, wait
+   * and retry.
    *
-   * **Gotchas** base offset and epoch lie outside the batch's CRC and are set here, maybe in `bytes` themselves.
+   * **Gotchas** The base offset and epoch are not covered by the batch's CRC and are set here, possibly in `bytes`
+   * itself.
    */
   append(bytes: Uint8Array, start: number, end: number, baseOffset: number, epoch: number, news: number): number {
     const length = end - start
@@ -203,7 +231,7 @@ export class PartitionStore {
     if (address < 0) return -1
     const ring = wal.chunkAt(address)
     const at = wal.placeAt(address)
-    // One contiguous copy out of cache-hot receive memory.
+    // One contiguous copy from receive memory that is still in the CPU cache.
     ring.set(start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end), at)
     setBaseOffset(ring, at, baseOffset)
     setPartitionLeaderEpoch(ring, at, epoch)
@@ -211,7 +239,7 @@ export class PartitionStore {
     return address
   }
 
-  /** The log up to `endOffset` is in files, and the frame at `address` says so. */
+  /** Registers a direct write: the log up to `endOffset` is in files, as the WAL record at `address` states. */
   placed(endOffset: number, address: number, epoch: number): void {
     assert(endOffset > this.#logEndOffset, "a batch must continue the log where it ends")
     if (epoch > this.epochs.latestEpoch) this.epochs.assign(epoch, this.#logEndOffset)
@@ -224,12 +252,13 @@ export class PartitionStore {
   }
 
   /**
-   * A batch frame was reserved at `address` and its bytes are in the ring, base offset and leader epoch patched.
+   * Indexes a batch whose WAL record was reserved at `address`. Its bytes must be in the ring, with base offset and
+   * leader epoch set.
    *
-   * **Gotchas** `baseOffset` must be the log end: asserted, for a hole could never be filled again.
+   * **Gotchas** `baseOffset` must be the log end offset. This is asserted, because a gap could never be filled later.
    */
   indexed(baseOffset: number, endOffset: number, address: number, length: number, maxTimestamp: number): void {
-    // A log that begins anew may begin inside of a batch, which is taken whole.
+    // A log that was reset may start in the middle of a batch, which is then stored whole.
     const begins =
       this.#logEndOffset === this.#logStartOffset && this.index.size === 0 && this.segments.files.length === 0
     const continues = baseOffset === this.#logEndOffset || (begins && baseOffset < this.#logEndOffset)
@@ -238,7 +267,8 @@ export class PartitionStore {
     const epoch = readInt32(wal.chunkAt(address), wal.placeAt(address) + PARTITION_LEADER_EPOCH_AT)
     if (epoch > this.epochs.latestEpoch) {
       this.epochs.assign(epoch, baseOffset)
-      // Batches carried forward later would come too late to tell of it: a checkpoint must.
+      // A checkpoint must record the new epoch, because relocated batches would appear too late in the WAL to show
+      // where it starts.
       this.context.controlWritten(address)
     }
     this.touch(address)
@@ -248,11 +278,12 @@ export class PartitionStore {
   }
 
   /**
-   * Whole batches from the one that contains `offset`, all ending at or below `endOffset`, at most `maxBytes` in sum; with
-   * `minOneBatch` the first one however large. Empty when there is nothing or `offset` lies outside the log.
+   * Reads whole batches, starting with the one that contains `offset`. All end at or below `endOffset`, and they total
+   * at most `maxBytes`; with `minOneBatch`, the first is returned whatever its size. The result is empty if there is no
+   * data or `offset` is outside the log.
    *
-   * **Errors** throws `StorageError` when the disk refuses or a batch on it is damaged: wrong data is never returned.
-   * **Gotchas** with `cold` set there are no slices yet: `readCold` gets them.
+   * **Errors** Throws `StorageError` if the disk fails or a stored batch is damaged. Wrong data is never returned.
+   * **Gotchas** If `cold` is set, there are no slices yet. Call `readCold` to get them.
    */
   read(offset: number, endOffset: number, maxBytes: number, minOneBatch: boolean, verifiesAll = false): Read {
     const read = new Read(offset, verifiesAll)
@@ -262,17 +293,19 @@ export class PartitionStore {
     return read
   }
 
-  /** The batches that a `Read` promised, by way of the thread pool. The result has slices and leases, and is never cold. */
+  /** Performs a cold read through the thread pool. The result has slices and leases, and is never cold. */
   readCold(plan: ColdRead): Effect.Effect<Read, StorageError> {
     return readCold(this, plan)
   }
 
-  /** First record with a timestamp at or after `timestamp` and below `endOffset`; undefined when there is none. */
+  /**
+   * Finds the first record below `endOffset` whose timestamp is at least `timestamp`, or undefined if there is none.
+   */
   offsetForTimestamp(timestamp: number, endOffset: number): Effect.Effect<TimestampedOffset | undefined, StorageError> {
     return offsetForTimestamp(this, timestamp, endOffset)
   }
 
-  /** The record with the largest timestamp below `endOffset` (the first of several); undefined for an empty log. */
+  /** Finds the first record with the largest timestamp below `endOffset`, or undefined if the log is empty. */
   maxTimestamp(endOffset: number): Effect.Effect<TimestampedOffset | undefined, StorageError> {
     return maxTimestampOf(this, endOffset)
   }
@@ -287,7 +320,9 @@ export class PartitionStore {
     return this.epochs.epochAt(offset)
   }
 
-  /** This node begins to lead in `epoch`: the marker goes into the WAL. False: no room, wait and try again. */
+  /**
+   * Starts `epoch` and writes its epoch start record to the WAL. Returns false if there is no space; wait and retry.
+   */
   beginEpoch(epoch: number, unclean = false): boolean {
     if (epoch <= this.epochs.latestEpoch) return true
     const address = this.#control(FrameKind.Marker, MARKER_FRAME_BYTES)
@@ -298,7 +333,10 @@ export class PartitionStore {
     return true
   }
 
-  /** Notes in the WAL that everything below `offset` is committed. False: no room, it may be left out. */
+  /**
+   * Records in the WAL that everything below `offset` is committed. Returns false if there is no space; the record may
+   * be skipped.
+   */
   noteHighWatermark(offset: number): boolean {
     if (offset <= this.notedHighWatermark) return true
     if (!this.#offsetFrame(FrameKind.HighWatermark, offset)) return false
@@ -307,11 +345,13 @@ export class PartitionStore {
   }
 
   /**
-   * Cuts everything at or beyond `offset`; a batch that contains it goes whole, so the log may end before `offset`. `epoch`: of the
-   * place that stays, when it is known; a marker of its own at the cut then stays too.
+   * Truncates everything at or above `offset`. A batch that contains `offset` is removed entirely, so the log may end
+   * before `offset`. `epoch` is the epoch of the position that remains, if known; an epoch start record for it at the
+   * truncation point is then kept.
    *
-   * **Gotchas** false: the WAL had no room for the note and nothing was changed; wait for room and call again.
-   * **Errors** throws `StorageError` when the place of the cut cannot be read in a segment file.
+   * **Gotchas** Returns false, with nothing changed, if the WAL has no space for the record. Wait for space and call
+   * again.
+   * **Errors** Throws `StorageError` if the truncation point cannot be read from a segment file.
    */
   truncateTo(offset: number, epoch = -1): boolean {
     const cutsRecords = offset < this.#logEndOffset
@@ -341,21 +381,25 @@ export class PartitionStore {
     this.cleanedOffset = Math.min(this.cleanedOffset, end)
     this.cutDuringPass = Math.min(this.cutDuringPass, end)
     this.#checkpointedOffset = Math.min(this.#checkpointedOffset, end)
-    // A producer that lost all of its remembered batches has older ones only in the log.
+    // If a producer lost all of its remembered batches, its older batches can only be found in the log.
     if (!this.producers.truncateTo(end)) replayProducers(this)
     rewindSnapshots(this)
     return true
   }
 
   /**
-   * The files still hold what was cut, and the note of the cut is about to be recycled: repeats it at the head of the WAL. False: no
-   * room. Batches in the WAL say as much by themselves.
+   * Rewrites a truncation record at the head of the WAL, for when it is about to be recycled while the files still hold
+   * the truncated data. This is unnecessary if the WAL holds batches of this log, which imply the same bound. Returns
+   * false if there is no space.
    */
   repeatCut(): boolean {
     return this.index.size > 0 || this.deleted || this.noteEnd() >= 0
   }
 
-  /** Notes that the log ends here, whatever its files hold: a cut of nothing. Answers the address; -1: no room. */
+  /**
+   * Records that the log ends here, whatever its files hold, by writing an empty truncation. Returns the address, or -1
+   * if there is no space.
+   */
   noteEnd(): number {
     const address = this.#control(FrameKind.Truncate, POINT_FRAME_BYTES)
     if (address < 0) return -1
@@ -365,8 +409,9 @@ export class PartitionStore {
   }
 
   /**
-   * The log now starts at `offset`: whole files below it go. Beyond the log end the log is reset and begins there empty. What
-   * is known of producers outlives their records: one that sends a deleted batch again must not append it twice.
+   * Advances the log start to `offset` and deletes the files entirely below it. If `offset` is beyond the log end, the
+   * log is reset and starts there, empty. Producer state outlives the deleted records, so that a retry of a deleted
+   * batch is not appended twice.
    */
   startAt(offset: number): void {
     if (offset <= this.#logStartOffset) return
@@ -378,10 +423,10 @@ export class PartitionStore {
     this.rolls?.dropBelow(offset)
     if (this.index.firstOffset < offset) this.#losesBatches()
     if (this.index.size > 0 && this.index.firstOffset < offset && !this.producers.isEmpty) this.owesSnapshot = true
-    // At the log end everything goes but the producers' sequences: they expire by time only.
+    // Advancing exactly to the log end keeps the producers' sequence numbers, which expire only by time.
     if (offset > this.#logEndOffset) {
       this.index.clear()
-      // The records that were skipped over are not known, nor what they made of their producers.
+      // The skipped records are unknown, and so is their effect on the producer state.
       if (offset > this.#logEndOffset) this.producers.clear()
       this.#logEndOffset = offset
     } else this.index.dropFirst(this.index.indexOf(offset))
@@ -390,7 +435,10 @@ export class PartitionStore {
     this.segments.removeBelow(offset)
   }
 
-  /** From now on nothing of an epoch below `epoch` is accepted here. False: no room, wait and try again. */
+  /**
+   * Records the promise to accept nothing from an epoch below `epoch`. Returns false if there is no space; wait and
+   * retry.
+   */
   notePromise(epoch: number): boolean {
     const address = this.#control(FrameKind.Promise, PROMISE_FRAME_BYTES)
     if (address < 0) return false
@@ -400,10 +448,12 @@ export class PartitionStore {
   }
 
   /**
-   * The log begins here, empty, by the metadata entry that ends at `offset`. False: no room, wait and try again.
+   * Records that this log was created, empty, by the metadata entry that ends at `offset`. Returns false if there is no
+   * space; wait and retry.
    *
-   * **Gotchas** a start forgets all that lies before this note. So a log that has begun earlier gets none: that of a replica which
-   * restarts while it is being added, and may be counted by now.
+   * **Gotchas** Recovery discards everything before this record, so it is not written for a log that already has
+   * content. That is the case for a replica that restarts while it is being added, and that may be a full member by
+   * now.
    */
   noteHosted(offset: number): boolean {
     if (!this.isBlank) return true
@@ -415,13 +465,17 @@ export class PartitionStore {
   }
 
   /**
-   * A frame that says nothing new: `news` comes back when it, and everything of this log before it, is durable. False: no room.
+   * Writes a no-op WAL record. `news` is reported back once this record and all earlier records of this log are
+   * durable. Returns false if there is no space.
    */
   mark(news: number): boolean {
     return this.#offsetFrame(FrameKind.HighWatermark, this.notedHighWatermark, news)
   }
 
-  /** The one way for a replica to fail: it is logged, recorded on disk, and told to the owner. */
+  /**
+   * Fails the replica: logs the failure, saves it on disk and notifies the owner. Every replica failure goes through
+   * here.
+   */
   fail(failure: ReplicaFailure): void {
     if (this.deleted || !isWorse(failure, this.failure)) return
     this.failure = failure
@@ -429,7 +483,7 @@ export class PartitionStore {
     this.announceFailure()
   }
 
-  /** Logs the failure, if there is one, and tells the owner. */
+  /** Logs the failure, if there is one, and notifies the owner. */
   announceFailure(): void {
     const { failure, context, identity } = this
     if (failure === undefined) return
@@ -444,7 +498,7 @@ export class PartitionStore {
     this.fail({ kind: "damaged", reason: `${error.message.replace(/\.$/, "")}.` })
   }
 
-  /** Every file of a damaged log was read without an error. */
+  /** Clears the failure after every file of a damaged log has been read without error. */
   repaired(): void {
     if (this.deleted) return
     this.failure = undefined
@@ -452,7 +506,7 @@ export class PartitionStore {
     this.owner?.failureChanged?.()
   }
 
-  /** The topic is gone: nothing is readable, and a settle or a read under way ends. */
+  /** Marks the log as deleted. Nothing can be read afterwards, and any flush or read in progress ends. */
   markDeleted(): void {
     this.deleted = true
     if (this.#logEndOffset > this.#logStartOffset) this.context.dropped(this.stream)
@@ -465,7 +519,7 @@ export class PartitionStore {
     this.#logStartOffset = this.#logEndOffset
   }
 
-  /** Writes a log start into the WAL that found no room before. False: there is still none. */
+  /** Writes a pending log start offset to the WAL. Returns false if there is still no space. */
   noteLogStart(): boolean {
     if (this.segments.isStartUnnoted && this.#offsetFrame(FrameKind.LogStart, this.#logStartOffset)) {
       this.segments.isStartUnnoted = false
@@ -475,13 +529,16 @@ export class PartitionStore {
     return !this.segments.isStartUnnoted
   }
 
-  /** Not before the log start is durable: a crash would bring their records back, beside a snapshot that does not know of them. */
+  /**
+   * Forgets aborted transactions below the log start, but only once that offset is durable. Otherwise a crash would
+   * bring their records back, along with a snapshot that does not list them as aborted.
+   */
   #forgetDeletedAborts(): void {
     if (this.segments.isStartUnnoted || this.#logStartAddress >= this.context.wal.durableAddress()) return
     this.producers.transactions.startAt(this.#logStartOffset)
   }
 
-  /** Internal: tells the settler that a frame of this partition lies in the segment of `address`. */
+  /** Tells the flusher that this partition has a record in the WAL segment of `address`. Internal to storage. */
   touch(address: number): void {
     const segment = Math.floor(address / this.context.wal.segmentBytes)
     if (segment === this.#walSegment) return
@@ -489,7 +546,10 @@ export class PartitionStore {
     this.context.touched(segment, this)
   }
 
-  /** What leaves the index is not settled: no segment may go before a checkpoint says why, or a crash would leave a hole. */
+  /**
+   * Batches removed from the index are never flushed, so no WAL segment may be recycled until a checkpoint explains the
+   * removal. Otherwise a crash would leave a gap.
+   */
   #losesBatches(): void {
     if (this.index.size > 0) this.context.controlWritten(0)
   }

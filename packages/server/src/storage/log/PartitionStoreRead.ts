@@ -1,12 +1,13 @@
 /**
- * Assembles the answer of a read from the two tiers: first what lies in segment files, then what lies in the WAL.
+ * Assembles the result of a read from the two tiers: first from segment files, then from the WAL.
  *
- * From files: one slice per read of up to 1 MiB, cut at a batch boundary. From the ring: one view per batch, its chunk
- * leased. From WAL segments that left the ring: runs of neighbouring batches by one system call.
+ * Files yield one slice per read of up to 1 MiB, ending at a batch boundary. The ring yields one view per batch, with a
+ * lease on its chunk. WAL data that has left the ring is read in runs of adjacent batches, with one system call per
+ * run.
  *
- * What comes from a disk is checked before it is returned: the CRC of each batch (once while the bytes are recent, each
- * time later), that batches continue each other, and that their leader epoch is the one that was noted; the latter two
- * because the CRC does not cover the base offset and the leader epoch.
+ * Data from disk is verified before it is returned. Each batch's CRC is checked (once while the bytes are recent, and
+ * on every read after that). Batches must also be contiguous and have the recorded leader epoch, because the CRC covers
+ * neither the base offset nor the leader epoch.
  */
 import type { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -21,32 +22,34 @@ import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
 import { StorageError } from "./SegmentsContext.ts"
 import { readTook } from "./SlowReads.ts"
 
-/** Bytes that may lie between an index entry and the batch that is looked for. */
+/** The bytes that may lie between an index entry and the wanted batch. */
 const LANDING_SLACK_BYTES = 8 * 1024
 const STEPPED_BYTES_MIN = 32 * 1024
-/** Foreign frames between two batches of a partition that are read along rather than skipped by another system call. */
+/**
+ * A gap of up to this size between two batches of a partition is read too, which is cheaper than another system call.
+ */
 const RUN_GAP_BYTES = 4 * 1024
 
-/** What `PartitionStore.read` found. The reader releases all leases when it has no more use for the slices. */
+/** The result of `PartitionStore.read`. The reader must release all leases when it is done with the slices. */
 export class Read {
   readonly slices: Array<Uint8Array> = []
   readonly leases: Array<Lease> = []
-  /** Sum of the slices; for a cold read, what it will probably bring. */
+  /** The total size of the slices. For a cold read, an estimate. */
   bytes = 0
   /**
-   * A batch with records is among the slices. Until then one more comes, however large: clients exist that take an answer of
-   * batches without records, as compaction leaves them, for the end of the log.
+   * Whether the slices include a batch with records. Until they do, another batch is added whatever its size, because
+   * some clients treat a response with only empty batches (left by compaction) as the end of the log.
    */
   hasRecords = false
-  /** Size of the pooled buffers that the leases keep; more than `bytes` where a little of a buffer is wanted. */
+  /** The size of the pooled buffers that the leases hold. It exceeds `bytes` if only part of a buffer is used. */
   pinnedBytes = 0
-  /** Where the next read begins. */
+  /** The offset at which the next read starts. */
   nextOffset: number
   cold: ColdRead | undefined
-  /** In the place of slices: only from `readSpan`. */
+  /** Replaces `slices`. Set only by `readSpan`. */
   span: FileSpan | undefined
 
-  /** Checksums are verified for recently written bytes, too. */
+  /** Whether checksums are verified even for recently written bytes. */
   readonly verifiesAll: boolean
 
   constructor(offset: number, verifiesAll = false) {
@@ -55,7 +58,7 @@ export class Read {
   }
 }
 
-/** A read that should not be done on the event loop's thread. */
+/** A read that should not run on the event loop's thread. */
 export interface ColdRead {
   readonly offset: number
   readonly endOffset: number
@@ -64,7 +67,7 @@ export interface ColdRead {
   readonly verifiesAll?: boolean
 }
 
-/** Fills `read` from `read.nextOffset` on. */
+/** Fills `read`, starting at `read.nextOffset`. */
 export const readInto = (
   store: PartitionStore,
   read: Read,
@@ -79,7 +82,8 @@ export const readInto = (
       if (file.baseOffset > read.nextOffset) throw file.damaged(`offset ${read.nextOffset} is missing before it`)
       const landing = file.landing(read.nextOffset)
       if (!file.isWarm(landing.position) || store.context.disk.nowMicros() < store.context.poolUntilMicros) {
-        // Only a whole read is cold: what is in hand goes out first, the next fetch begins with the cold part.
+        // A read is either entirely cold or not at all. Return the data found so far; the next fetch starts with the
+        // cold part.
         if (read.bytes > 0) return
         read.cold = { offset: read.nextOffset, endOffset, maxBytes, minOneBatch, verifiesAll: read.verifiesAll }
         read.bytes = Math.max(1, Math.min(maxBytes, file.size - landing.position))
@@ -100,7 +104,7 @@ export const readInto = (
   }
 }
 
-/** What to throw for an error during a read. Damage fails the replica. */
+/** Returns the error to throw for a failed read. Fails the replica if the error shows damage. */
 export const readFailed = (store: PartitionStore, error: unknown): unknown => {
   const cause = storageError(store.segments.directory, error)
   store.failIfDamaged(cause)
@@ -110,7 +114,7 @@ export const readFailed = (store: PartitionStore, error: unknown): unknown => {
 const missing = (store: PartitionStore, offset: number): StorageError =>
   new StorageError({
     path: store.segments.directory,
-    reason: `offset ${offset} lies neither in a segment file nor in the WAL`,
+    reason: `offset ${offset} is neither in a segment file nor in the WAL`,
     isDamage: true
   })
 
@@ -127,16 +131,16 @@ const readFile = (store: PartitionStore, file: SegmentFile, buffer: PooledBuffer
   }
 }
 
-/** The same for bytes that are not in the page cache: each piece through the thread pool. */
+/** Reads data that is not in the page cache, one chunk at a time through the thread pool. */
 export const readCold = Effect.fnUntraced(function* (store: PartitionStore, plan: ColdRead) {
   const read = new Read(plan.offset, plan.verifiesAll)
   const { segments } = store
-  // The log start has moved meanwhile: the next look finds the offset out of range.
+  // The log start has moved meanwhile. The next read finds that the offset is out of range.
   if (plan.offset < store.logStartOffset) return read
   if (plan.offset >= segments.endOffset) {
     return yield* new StorageError({
       path: segments.directory,
-      reason: `the log changed while offset ${plan.offset} was to be read. Ask again`
+      reason: `the log changed before offset ${plan.offset} could be read. Try again`
     })
   }
   const file = segments.find(plan.offset)
@@ -146,7 +150,7 @@ export const readCold = Effect.fnUntraced(function* (store: PartitionStore, plan
       file.release()
       if (exit._tag === "Success") return
       for (const lease of read.leases) lease.release()
-      // Retention or compaction may have taken the file out of the log meanwhile.
+      // Retention or compaction may have removed the file from the log meanwhile.
       if (segments.files.includes(file)) store.failIfDamaged(Cause.squash(exit.cause))
     })
   )
@@ -174,12 +178,12 @@ const readColdFile = Effect.fnUntraced(function* (
           if (exit._tag === "Failure") buffer.release()
         })
       ),
-      // The pool writes into the buffer until it answers: nobody may take it away before.
+      // The thread pool writes into the buffer until it calls back, so the buffer must not be released earlier.
       Effect.uninterruptible
     )
     if (file.version !== version) {
       buffer.release()
-      return yield* new StorageError({ path: file.logPath, reason: "the log was cut while it was read. Ask again" })
+      return yield* new StorageError({ path: file.logPath, reason: "the log was truncated during the read. Try again" })
     }
     yield* attempt(file, () => scan.accept(buffer, length))
   }
@@ -192,7 +196,7 @@ const readLater = (handle: DiskFile, buffer: PooledBuffer, scan: FileScan) =>
     )
   })
 
-/** Expected failures of the disk as errors, defects as they are. */
+/** Turns expected disk errors into failures. Defects remain defects. */
 const attempt = <A>(file: SegmentFile, run: () => A): Effect.Effect<A, StorageError> =>
   Effect.suspend(() => {
     try {
@@ -204,14 +208,14 @@ const attempt = <A>(file: SegmentFile, run: () => A): Effect.Effect<A, StorageEr
   })
 
 /**
- * Finds and cuts the wanted batches out of pieces of one file. Somebody else brings the bytes: `want` of them at `position`,
+ * Extracts the wanted batches from chunks of one file. The caller does the I/O: it reads `want` bytes at `position`
  * until `done`.
  */
 class FileScan {
   position: number
   want: number
   done = false
-  /** A limit was reached before the end of the file. */
+  /** Whether a limit was reached before the end of the file. */
   full = false
 
   readonly #store: PartitionStore
@@ -242,12 +246,15 @@ class FileScan {
     this.#expected = landing.baseOffset
     this.#landingLastOffset = landing.lastOffset
     if (landing.baseOffset === read.nextOffset) this.want = this.#piece(0)
-    // A large batch is stepped over by its header.
+    // Read only the header, to skip a large batch.
     else if (file.landingSpan(read.nextOffset) > STEPPED_BYTES_MIN) this.want = this.#wanted(RecordBatch.HEADER_BYTES)
     else this.want = this.#piece(LANDING_SLACK_BYTES)
   }
 
-  /** Takes what was read at `position`. Owns `buffer` from now on: it goes with the slice or back. */
+  /**
+   * Processes the bytes read at `position`. Takes ownership of `buffer`, which is either attached to the result or
+   * released.
+   */
   accept(buffer: PooledBuffer, length: number): void {
     let kept = false
     try {
@@ -281,7 +288,8 @@ class FileScan {
         break
       }
       if (end > this.#endOffset) {
-        // Readers' limits lie between batches, so this one's last offset may be wrong: silence would look like "no data yet".
+        // Read limits fall on batch boundaries, so this batch's last offset may be corrupt. Verify it, because an empty
+        // result would look like "no data yet".
         this.#verify(bytes, pos, pos + size, this.position)
         this.full = true
         break
@@ -328,14 +336,14 @@ class FileScan {
     const isVerified = !this.#read.verifiesAll && this.#file.isVerified(position + start, position + end)
     for (let pos = start; pos < end; pos += RecordBatch.sizeInBytes(bytes, pos)) {
       if ((isVerified || RecordBatch.verifyCrc(bytes, pos)) && hasNotedEpoch(this.#store, bytes, pos)) continue
-      // No later read may skip the check.
+      // Make sure that no later read skips the check.
       this.#file.verifiedTo = this.#file.verifiedFrom
-      throw this.#file.damaged(`the batch at position ${position + pos} has a wrong checksum`)
+      throw this.#file.damaged(`the batch at position ${position + pos} has an invalid checksum`)
     }
     this.#file.verified(position + start, position + end)
   }
 
-  /** What the answer has room for, as far as a pooled buffer holds it. */
+  /** Returns the size of the next chunk: the space left in the response, capped at one pooled buffer. */
   #piece(slack: number): number {
     const room = Math.max(RecordBatch.HEADER_BYTES, this.#maxBytes - this.#read.bytes)
     return this.#wanted(Math.min(BUFFER_BYTES, room + slack))
@@ -349,7 +357,7 @@ class FileScan {
 const hasNotedEpoch = (store: PartitionStore, bytes: Uint8Array, pos: number): boolean => {
   const noted = store.epochs.epochAt(RecordBatch.baseOffset(bytes, pos))
   const epoch = RecordBatch.partitionLeaderEpoch(bytes, pos)
-  // The list of epochs is bounded: its first entry also stands for those that it has forgotten.
+  // The epoch list is bounded, so its first entry also stands for the epochs that were dropped from it.
   return noted < 0 || noted === epoch || (noted === store.epochs.firstEpoch && epoch >= 0 && epoch < noted)
 }
 
@@ -387,7 +395,7 @@ const readWal = (
       }
       read.slices.push(view)
     } else {
-      // Slow readers pin as much of the ring as they may: this one gets its own copy.
+      // Slow readers already pin the maximum share of the ring, so this reader gets a copy.
       read.slices.push(new Uint8Array(view))
     }
     read.bytes += length
@@ -396,7 +404,10 @@ const readWal = (
   }
 }
 
-/** Reads batch `first` and those right behind it that left the ring too, by one system call. Returns the last one read. */
+/**
+ * Reads batch `first`, and the batches right after it that have also left the ring, with one system call. Returns the
+ * index of the last one.
+ */
 const readRun = (store: PartitionStore, read: Read, first: number, endOffset: number, maxBytes: number): number => {
   const { index, context } = store
   const { wal } = context
@@ -429,7 +440,7 @@ const readRun = (store: PartitionStore, read: Read, first: number, endOffset: nu
   return last
 }
 
-/** Throws `StorageError` unless the bytes at `pos` are the batch that the index names. */
+/** Throws `StorageError` unless the bytes at `pos` are batch `i` of the index. */
 export const checkWalBatch = (store: PartitionStore, i: number, bytes: Uint8Array, pos: number): void => {
   const { index } = store
   const isIt =
@@ -442,7 +453,10 @@ export const checkWalBatch = (store: PartitionStore, i: number, bytes: Uint8Arra
   throw readFailed(store, new StorageError({ path: store.segments.directory, reason, isDamage: true }))
 }
 
-/** Batch `i` of the WAL part: a view of the ring, or read and checked into `buffer`. Throws `StorageError`. */
+/**
+ * Returns batch `i` of the WAL tier, as a view of the ring or else read into `buffer` and verified. Throws
+ * `StorageError`.
+ */
 export const walBatch = (store: PartitionStore, i: number, buffer: Uint8Array): Uint8Array => {
   const { wal } = store.context
   const length = store.index.length(i)
@@ -459,19 +473,22 @@ export const walBatch = (store: PartitionStore, i: number, buffer: Uint8Array): 
 }
 
 /**
- * When a producer whose batch was found in the log is taken to have appended it: not before now. The records' times are the
- * client's and may lie years back, and a producer that is forgotten early could have a retry stored twice.
+ * Returns the append time to assume for a batch found in the log, which is never earlier than now. Record timestamps
+ * come from the client and may be years old, and a producer that expires too early could have a retry stored twice.
  */
 export const seenMillis = (store: PartitionStore, maxTimestamp: number): number =>
   Math.max(maxTimestamp, store.context.nowMillis())
 
-/** Makes the producer state anew from the log's batch headers, from `fromOffset` (what `producers` already knows) on. */
+/**
+ * Rebuilds the producer state from the log's batch headers, starting at `fromOffset`, up to which `producers` is
+ * already current.
+ */
 export const replayProducers = (
   store: PartitionStore,
   producers: ProducerState = store.producers,
   fromOffset = -1
 ): void => {
-  // Of deleted records the log tells nothing. It may start inside of a batch, or of a file.
+  // Keep the state for deleted records, which the log cannot provide. The log start may be within a batch or a file.
   if (fromOffset < 0) producers.truncateTo(firstHeld(store))
   replayFiles(store, producers, fromOffset)
   const buffer = store.context.buffers.lease(BUFFER_BYTES)
@@ -493,7 +510,7 @@ const firstHeld = ({ segments, index, logStartOffset }: PartitionStore): number 
   return index.size > 0 ? index.firstOffset : logStartOffset
 }
 
-/** The part of `replayProducers` that lies in files. Returns the offset up to which it has read without a gap. */
+/** The part of `replayProducers` that reads files. Returns the offset up to which it read without a gap. */
 export const replayFiles = (store: PartitionStore, producers: ProducerState, fromOffset: number): number => {
   let next = Math.max(fromOffset, store.logStartOffset)
   const visit = (bytes: Uint8Array, pos: number): boolean => {
@@ -507,7 +524,7 @@ export const replayFiles = (store: PartitionStore, producers: ProducerState, fro
   for (const file of store.segments.files) {
     if (file.endOffset <= fromOffset) continue
     const landing = file.landing(Math.max(fromOffset, file.baseOffset))
-    // An index is not synced with its file, so its entry may be wrong.
+    // An index is not synced with its file, so the entry may be wrong.
     if (file.scan(landing, visit) === landing.position)
       file.scan({ position: 0, baseOffset: file.baseOffset, lastOffset: -1 }, visit)
   }

@@ -1,10 +1,11 @@
 /**
- * The log of a partition as Kafka's segments, over both tiers: each file is one, and what lies in the WAL is divided as Kafka
- * would have divided it (`core/log/SegmentRolls`), the first part of it continuing the last file where that takes more.
+ * Presents a partition's log as Kafka segments, across both tiers. Each file is one segment. The data in the WAL is
+ * divided as Kafka would have rolled it (`core/log/SegmentRolls`), and its first part continues the last file if that
+ * file can still grow.
  *
- * Retention, the cleaner and the settler ask; nothing is done for it when a batch is appended. Who asks catches up with what
- * came since the last time, so that an idle partition costs a comparison. What is worked out here can be worked out again
- * from the same bytes, and is not stored.
+ * The division is computed on demand for retention, the cleaner and the flusher; appends do no work for it. Each call
+ * processes only the batches added since the previous call, so an idle partition costs one comparison. The result is
+ * not stored, because it can be recomputed from the same bytes.
  */
 
 import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
@@ -18,13 +19,13 @@ import type { PartitionStore } from "./PartitionStore.ts"
 import type { SegmentFile } from "./SegmentFile.ts"
 import type { StorageError } from "./SegmentsContext.ts"
 
-/** What the event loop waits for at a time. */
+/** The number of batches to process before yielding to the event loop. */
 const BATCHES_A_TURN = 20_000
 
 /**
- * Takes in up to `batchesMax` batches that came since the last call. False: there are more.
+ * Processes up to `batchesMax` batches added since the last call. Returns false if more remain.
  *
- * **Errors** throws `StorageError` when the last file has to be asked for its timestamps and cannot be read.
+ * **Errors** Throws `StorageError` if the last file's timestamps are needed and cannot be read.
  */
 export const followRolls = (store: PartitionStore, batchesMax = Number.POSITIVE_INFINITY): boolean => {
   const { index, context } = store
@@ -46,7 +47,7 @@ export const followRolls = (store: PartitionStore, batchesMax = Number.POSITIVE_
   return end === index.size
 }
 
-/** The rolls up to the end of the log and one batch more, which is about to be appended. Throws `StorageError`. */
+/** Returns the rolls up to the log end, plus one batch that is about to be appended. Throws `StorageError`. */
 export const rollsWith = (store: PartitionStore, bytes: Uint8Array, pos: number, size: number): SegmentRolls => {
   followRolls(store)
   const rolls = store.rolls ?? beginRolls(store)
@@ -56,18 +57,18 @@ export const rollsWith = (store: PartitionStore, bytes: Uint8Array, pos: number,
   return rolls
 }
 
-/** Whether somebody has looked since the last append and found no complete segment in the WAL: a comparison of numbers. */
+/** Returns whether the rolls are up to date and show no complete segment in the WAL. Costs only a comparison. */
 export const isOnlyActiveInWal = ({ rolls, index }: PartitionStore): boolean =>
   index.size === 0 || (rolls?.segments.length === 1 && rolls.endOffset === index.endOffset)
 
-/** `followRolls` to the end, with turns for others. Afterwards, in the same turn, it is complete. */
+/** Runs `followRolls` to the end, yielding in between. The rolls are up to date in the tick in which this completes. */
 export const followed = (store: PartitionStore): Effect.Effect<void, DiskError | StorageError> =>
   Effect.flatMap(
     attempt(() => followRolls(store, BATCHES_A_TURN)),
     (isDone) => (isDone ? Effect.void : Effect.andThen(Effect.yieldNow, followed(store)))
   )
 
-/** The cleaner may have taken the file in hand that the first segment continued. */
+/** Returns whether the rolls are still valid. The cleaner may have closed the file that the first segment continued. */
 const isCurrent = ({ rolls, index, segments }: PartitionStore): boolean => {
   const first = rolls?.segments[0]
   if (first === undefined) return false
@@ -78,7 +79,7 @@ const isCurrent = ({ rolls, index, segments }: PartitionStore): boolean => {
 const beginRolls = (store: PartitionStore): SegmentRolls => {
   const rolls = new SegmentRolls(store.stream)
   const last = store.segments.files.at(-1)
-  // A file that was compacted was complete before.
+  // A compacted file was already complete.
   if (last === undefined || last.closed || last.endOffset <= store.cleanedOffset) return rolls
   rolls.segments.push(ofFile(store, last))
   return rolls
@@ -95,13 +96,13 @@ const ofFile = (store: PartitionStore, file: SegmentFile): LogSegment => {
     maxTimestamp: file.largestTimestamp().timestamp,
     begunMillis: file.seenMillis,
     changedMillis: file.grownMillis ?? file.seenMillis,
-    // Not worth loading the index.
+    // An estimate, because loading the index is not worth it.
     indexEntries: Math.floor(file.size / Math.max(4096, indexIntervalBytes)),
     bytesSinceIndex: 0
   }
 }
 
-/** All segments in offset order; the last one is the active one. Throws `StorageError`. */
+/** Returns all segments in offset order. The last one is the active segment. Throws `StorageError`. */
 export const segmentsOf = (store: PartitionStore): ReadonlyArray<LogSegment> => {
   followRolls(store)
   const { files } = store.segments
@@ -113,10 +114,11 @@ export const segmentsOf = (store: PartitionStore): ReadonlyArray<LogSegment> => 
 }
 
 /**
- * Where Kafka's active segment begins. Compaction never touches it: whoever loads a compacted topic waits for its last record.
+ * Returns the base offset of Kafka's active segment. Compaction never touches that segment, because a client that loads
+ * a compacted topic waits for its last record.
  *
- * **Gotchas** of the coordinators' own topics what is in files does not count as active: nobody else reads them, and a start
- * has to read all that is left. Throws `StorageError`.
+ * **Gotchas** In the coordinators' internal topics, data in files never counts as active: nothing else reads those
+ * topics, and startup has to read everything that remains. Throws `StorageError`.
  */
 export const activeBaseOffset = (store: PartitionStore): number => {
   followRolls(store)
@@ -127,7 +129,7 @@ export const activeBaseOffset = (store: PartitionStore): number => {
   return isInternalTopic(store.identity.topic) ? Math.max(base, segments.endOffset) : base
 }
 
-/** The log goes on in a new segment: the next batch begins one. */
+/** Rolls the log, so that the next batch starts a new segment. */
 export const rollHere = (store: PartitionStore): void => {
   const last = store.segments.files.at(-1)
   if (last !== undefined) last.closed = true
