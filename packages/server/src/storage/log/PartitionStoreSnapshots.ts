@@ -1,17 +1,25 @@
 /**
- * Snapshots of a partition's producer state, `producers.0` and `producers.1` in its directory, written in turn: a torn write
- * leaves the other one.
+ * Snapshots of a partition's producer state. They are written alternately to `producers.0` and `producers.1` in its
+ * directory, so a torn write leaves the other file intact.
  *
- * The settler writes one before it lets batches with producer ids out of the WAL, and syncs it. It may be ahead of the files,
- * never behind them. A large state is written a table at a time while the log goes on: what a later table knows more than an
- * earlier one is told to the state again when the log is read from `fromOffset` on, and a batch counts once.
+ * The flusher writes and syncs a snapshot before batches with producer ids leave the WAL. A snapshot may be ahead of
+ * the segment files, but never behind them. A large state is written one table at a time while the log keeps growing,
+ * so later tables may be newer than earlier ones. Recovery evens that out by replaying the log from `fromOffset`, and
+ * replaying a batch twice has no effect.
  *
- * **Shape** magic "CEPU" i32, CRC-32 u32 of the rest behind the header and then of the rest of the header, `fromOffset` i64 (every
- * batch below it is in the state), `endOffset` i64 (none at or beyond it is), length of the producers i64, length of the transactions
- * i64, the transactions as they were at `fromOffset`, the producers. The header is written last. `fromOffset` 0 says that a leader gave the
- * state for a log that begins anew at `endOffset`: it is on the disk before the WAL says so, and void for a log that starts earlier.
- * Before data format 5: magic "CEPT", without transactions and their length. Before format 3: magic "CEPS" i32, CRC-32 u32 of the rest,
- * both offsets as one i64, count i32.
+ * **Format** The header is written last.
+ * - magic "CEPU", i32
+ * - CRC-32 of the body followed by the rest of the header, u32
+ * - `fromOffset`, i64: every batch below it is in the state
+ * - `endOffset`, i64: no batch at or above it is in the state
+ * - length of the producers, i64, and length of the transactions, i64
+ * - body: the transactions as of `fromOffset`, then the producers
+ *
+ * A `fromOffset` of 0 means that a leader supplied the state for a log that is reset to `endOffset`. Such a snapshot
+ * reaches the disk before the WAL records the reset, so it is invalid for a log that starts earlier.
+ *
+ * Before data format 5, the magic was "CEPT", without the transactions and their length. Before format 3, the header
+ * was magic "CEPS" i32, CRC-32 u32 of the rest, one i64 for both offsets, and count i32.
  */
 import { readInt32, readInt64, readUint32, writeInt32, writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
 import { encodedLength, encodeProducers } from "@chronik-effect/core/log/ProducerStateCodec.ts"
@@ -29,24 +37,26 @@ const HEADER_BYTES = 40
 const HEADER_BYTES_BEFORE_TRANSACTIONS = 32
 const HEADER_BYTES_BEFORE_TABLES = 16
 const NAMES = ["producers.0", "producers.1"] as const
-/** What is encoded in one turn; a state larger than that is written in the thread pool. */
+/** The amount that is encoded per tick. A larger state is written in the thread pool. */
 const PIECE_BYTES = 64 * 1024
-/** As `fromOffset`. No other state of an empty log has anything in it. */
+/**
+ * The `fromOffset` of a state that a leader supplied. It is unambiguous, because any other state at offset 0 is empty.
+ */
 const GIVEN = 0
 
 export interface ProducerSnapshot {
   readonly path: string
-  /** Every batch below it is in the state. */
+  /** Every batch below this offset is in the state. */
   readonly fromOffset: number
-  /** No batch at or beyond it is in the state. */
+  /** No batch at or above this offset is in the state. */
   readonly endOffset: number
-  /** As `ProducerState.add` takes them; undefined: the file is damaged, or its write was never finished. */
+  /** The input for `ProducerState.add`, or undefined if the file is damaged or incomplete. */
   readonly producers: Uint8Array | undefined
-  /** As `TransactionTable.decode` takes them; undefined: there had never been one. */
+  /** The input for `TransactionTable.decode`, or undefined if there had never been a transaction. */
   readonly transactions: Uint8Array | undefined
 }
 
-/** Both files as far as they exist, the newest state first. Throws `DiskError`. */
+/** Reads the snapshot files that exist, newest first. Throws `DiskError`. */
 export const readSnapshots = (
   segments: Segments,
   logStartOffset = Number.POSITIVE_INFINITY
@@ -100,14 +110,17 @@ interface Piece {
   readonly at: number
 }
 
-/** A snapshot on its way to its file: the transactions, the tables one after the other, then the header. */
+/** A snapshot that is being written: first the transactions, then each table, then the header. */
 class SnapshotWrite {
   readonly file: DiskFile
   readonly #disk: Disk["Service"]
   readonly #fromOffset: number
-  /** A table that is replaced by a larger one meanwhile still has what was known when the snapshot began. */
+  /**
+   * If a table is replaced by a larger one meanwhile, the old table still holds everything known when the snapshot
+   * started.
+   */
   readonly #tables: ReadonlyArray<ProducerTable>
-  /** Until they are written. */
+  /** The encoded transactions, until they are written. */
   #transactions: Uint8Array | undefined
   readonly #transactionsBytes: number
   #nextTable = 0
@@ -124,12 +137,16 @@ class SnapshotWrite {
     this.#transactionsBytes = this.#transactions?.length ?? 0
     const path = this.#disk.join(segments.directory, olderName(segments))
     if (segments.isAbandoned) throw new DiskError({ operation: "open", path, code: "ENOENT" })
-    // A synced file without a durable name is lost whole, and without a snapshot recovery takes the files to hold no producers.
+    // A synced file is lost if its name is not durable, and without a snapshot, recovery assumes that the files contain
+    // no producers.
     if (!this.#disk.exists(path)) segments.namesUnsynced = true
     this.file = this.#disk.open(path, "create")
   }
 
-  /** The next piece: the transactions, then as many tables as make `PIECE_BYTES`. undefined: there are no more. */
+  /**
+   * Returns the next chunk: first the transactions, then tables up to about `PIECE_BYTES`. Returns undefined at the
+   * end.
+   */
   next(): Piece | undefined {
     const transactions = this.#transactions
     this.#transactions = undefined
@@ -166,16 +183,18 @@ class SnapshotWrite {
 }
 
 /**
- * Writes the state over the older of the two, in turns of the event loop. The caller syncs the file and closes it.
+ * Overwrites the older snapshot with the current state, over several event-loop ticks. The caller syncs and closes the
+ * file.
  *
- * **Errors** `DiskError`; the other file is as it was.
+ * **Errors** `DiskError`. The other snapshot is unchanged.
  */
 export const writeSnapshot = Effect.fnUntraced(function* (
   store: PartitionStore
 ): Effect.fn.Return<DiskFile, DiskError | WalFailed> {
   if (!store.segments.snapshotRecovered) yield* syncNewerLater(store.segments)
   while (true) {
-    // Were it durable before a cut is, a start would find the old batches in the log and the new ones here.
+    // A truncation must be durable before the snapshot is. Otherwise recovery would find the old batches in the log and
+    // the new ones in the snapshot.
     const { rewinds } = store.producers
     if (store.durableRewinds !== rewinds) yield* store.context.wal.flushed
     store.durableRewinds = rewinds
@@ -186,7 +205,10 @@ export const writeSnapshot = Effect.fnUntraced(function* (
   }
 })
 
-/** False: a part was written before the log was cut and knows what is no more. It then gets no header. */
+/**
+ * Writes the snapshot. Returns false, without writing the header, if the log was truncated meanwhile, because a part
+ * already written may describe removed batches.
+ */
 const writeTables = Effect.fnUntraced(function* (store: PartitionStore, write: SnapshotWrite) {
   for (let piece = write.next(); piece !== undefined; piece = write.next()) {
     const { bytes, at } = piece
@@ -214,13 +236,16 @@ const attemptDisk = <A>(run: () => A): Effect.Effect<A, DiskError> =>
     }
   })
 
-/** Of the file that may be written over: one that is missing or damaged, else the older one. */
+/** Returns the name of the file to overwrite: a missing or damaged one, or else the older one. */
 const olderName = (segments: Segments): (typeof NAMES)[number] => {
   const [first, second] = NAMES.map((name) => endOffsetOf(segments.context.disk, segments, name))
   return first! <= second! ? NAMES[0] : NAMES[1]
 }
 
-/** A start has replaced what was damaged, so the header says enough; before it was written last, only the whole file does. */
+/**
+ * Returns a snapshot's end offset. The header is enough, because startup has replaced damaged files. Older formats did
+ * not write the header last, so they are read in full.
+ */
 const endOffsetOf = (disk: Disk["Service"], segments: Segments, name: string): number => {
   const path = disk.join(segments.directory, name)
   if (!disk.exists(path)) return -1
@@ -236,7 +261,7 @@ const endOffsetOf = (disk: Disk["Service"], segments: Segments, name: string): n
   return readSnapshot(disk, path).endOffset
 }
 
-/** undefined: there are not two, so none is written over. */
+/** Opens the newer snapshot. Returns undefined unless both exist, because nothing is overwritten then. */
 const openNewer = (segments: Segments): DiskFile | undefined => {
   const { disk } = segments.context
   if (segments.isAbandoned || !NAMES.every((name) => disk.exists(disk.join(segments.directory, name)))) return undefined
@@ -244,7 +269,10 @@ const openNewer = (segments: Segments): DiskFile | undefined => {
   return disk.open(disk.join(segments.directory, newer), "write")
 }
 
-/** Before the older one is written over out of turn: the newer one, or its name, may still be on its way to the disk. */
+/**
+ * Syncs the newer snapshot before the older one is overwritten outside a flush. The newer file, or its name, may not be
+ * durable yet.
+ */
 const syncNewer = (segments: Segments): void => {
   const file = openNewer(segments)
   if (file === undefined) return
@@ -257,7 +285,7 @@ const syncNewer = (segments: Segments): void => {
   segments.snapshotRecovered = true
 }
 
-/** The same in the thread pool. */
+/** Like `syncNewer`, but in the thread pool. */
 const syncNewerLater = Effect.fnUntraced(function* (segments: Segments) {
   const file = yield* attemptDisk(() => openNewer(segments))
   if (file !== undefined) {
@@ -267,7 +295,10 @@ const syncNewerLater = Effect.fnUntraced(function* (segments: Segments) {
   segments.snapshotRecovered = true
 })
 
-/** Over the older one, on the caller's thread: the other still has everything should this write be torn. Answers its path. */
+/**
+ * Overwrites the older snapshot on the calling thread and returns its path. If the write is torn, the other snapshot
+ * still has everything.
+ */
 const writeNow = (store: PartitionStore, fromOffset?: number): string => {
   const { segments } = store
   const write = new SnapshotWrite(store, fromOffset)
@@ -286,8 +317,8 @@ const writeNow = (store: PartitionStore, fromOffset?: number): string => {
 }
 
 /**
- * The log has begun anew, and its records do not tell what producers had done before: durable at once, since the write-ahead log has
- * nothing of it. Seldom enough for the caller's thread. Throws `DiskError`.
+ * Saves the state that a leader supplied for a log reset. It is synced immediately, because neither the log's records
+ * nor the WAL contain it. Resets are rare enough to do this on the calling thread. Throws `DiskError`.
  */
 export const saveGivenProducers = (store: PartitionStore): void => {
   if (store.segments.isAbandoned) return
@@ -295,7 +326,7 @@ export const saveGivenProducers = (store: PartitionStore): void => {
   saveProducers(store, GIVEN)
 }
 
-/** Durable at once, on the caller's thread. Throws `DiskError`. */
+/** Writes and syncs a snapshot on the calling thread. Throws `DiskError`. */
 export const saveProducers = (store: PartitionStore, fromOffset?: number): void => {
   const { segments } = store
   const { disk, directory } = segments.context
@@ -309,10 +340,11 @@ export const saveProducers = (store: PartitionStore, fromOffset?: number): void 
 }
 
 /**
- * Puts a snapshot of what was recovered in the place of those that are damaged or ahead of it. These tell of batches that a
- * crash took; once the log has grown past them they would be taken for the truth, and a retry of a lost batch for a duplicate.
+ * Replaces snapshots that are damaged or ahead of the recovered log with a snapshot of the recovered state. Snapshots
+ * that are ahead describe batches lost in a crash. Once the log grew past them they would be trusted, and a retry of a
+ * lost batch would be treated as a duplicate.
  *
- * At start only, on the caller's thread: nothing may be appended before it is done. Throws `DiskError`.
+ * Runs only at startup, on the calling thread, because nothing may be appended until it is done. Throws `DiskError`.
  */
 export const replaceAhead = (store: PartitionStore, snapshots: ReadonlyArray<ProducerSnapshot>): void => {
   const wrong = snapshots.filter(
@@ -321,11 +353,12 @@ export const replaceAhead = (store: PartitionStore, snapshots: ReadonlyArray<Pro
   if (wrong.length === 0) return
   const { segments } = store
   const { disk } = segments.context
-  // Its header may say that it is the newer one, and the only good one would be written over.
+  // Empty a damaged file first. Its header may claim that it is the newer one, and then the only good snapshot would be
+  // overwritten.
   for (const { path, producers } of wrong) if (producers === undefined) empty(disk, path)
   syncNewer(segments)
   const written = store.hasPartialProducers ? undefined : writeNow(store)
-  // An empty file makes the next start read the log again.
+  // An empty file makes the next startup read the log again.
   for (const { path } of wrong) {
     if (written === undefined) empty(disk, path)
     else if (path !== written) disk.remove(path)
@@ -334,8 +367,9 @@ export const replaceAhead = (store: PartitionStore, snapshots: ReadonlyArray<Pro
 }
 
 /**
- * The same when a running replica cuts its log: a snapshot is taken at the log end, so it knows batches that were not committed. Such
- * a one is emptied, which needs no room: a start takes it for damaged. The new one is written first: of deleted records nothing else tells.
+ * Like `replaceAhead`, but for a running replica that truncates its log. A snapshot is taken at the log end, so it may
+ * include uncommitted batches. Such a snapshot is emptied, which needs no disk space, and recovery treats it as
+ * damaged. The new snapshot is written first, because it is the only source of state for deleted records.
  */
 export const rewindSnapshots = (store: PartitionStore): void => {
   const { segments, context } = store
@@ -354,7 +388,7 @@ export const rewindSnapshots = (store: PartitionStore): void => {
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     context.report(
-      `What is known of producers in ${segments.directory} could not be cut back with the log. ${error.message}`
+      `Cannot truncate the producer state in ${segments.directory} to match the log. ${error.message}`
     )
   }
 }

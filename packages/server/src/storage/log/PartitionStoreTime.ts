@@ -1,12 +1,12 @@
 /**
- * Searches by timestamp, accurate to the record.
+ * Searches a log by timestamp, down to the exact record.
  *
- * The largest timestamps of files and batches and the time index say which batch can hold the answer; that batch is read,
- * decompressed if need be, and its records are walked. What lies below the log start is passed over unread.
+ * The largest timestamps of files and batches, and the time index, identify the batch that can contain the result. That
+ * batch is read, decompressed if necessary, and scanned. Data below the log start is skipped without being read.
  *
- * A small batch is looked into where the search meets it. One that unfolds to much, or holds very many records, is looked into
- * by the codec thread and in steps between the turns of the event loop (`cleaning/CleanWork`), one at a time on the node. The
- * log may change meanwhile: the search goes on by offset, not by place.
+ * A small batch is scanned inline. A batch that decompresses to a large size or has very many records is handled by the
+ * codec thread and in steps between event-loop ticks (`cleaning/CleanWork`), one such batch at a time per node. The log
+ * may change meanwhile, so the search resumes by offset and not by file position.
  */
 import { RECORDS_A_STEP, type Steps } from "@chronik-effect/core/log/CleanSteps.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
@@ -28,26 +28,26 @@ export interface TimestampedOffset {
   readonly leaderEpoch: number
 }
 
-/** What the records of one batch may unpack to. */
+/** The maximum decompressed size of one batch's records. */
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
-/** The same, and how many there may be, where the event loop looks into it: about a millisecond. */
+/** The maximum decompressed size and record count for an inline scan, which takes about a millisecond. */
 const HERE_BYTES_MAX = 256 * 1024
 const HERE_RECORDS_MAX = 10_000
-/** Batches that are looked into, and headers that are passed, in one turn. */
+/** The number of batches to scan, and of headers to skip, per tick. */
 const BATCHES_A_TURN = 8
 const HEADERS_A_TURN = 1_000
 
-/** One unfolded batch is in memory at a time, whoever asks. */
+/** Only one large decompressed batch is in memory at a time, across all searches. */
 const largeBatches = Semaphore.makeUnsafe(1)
 
-/** The search has to go on elsewhere or later, from the batch that holds `from` on. */
+/** A search that has to resume later, at the batch that contains `from`. */
 interface Paused {
   readonly from: number
-  /** That batch is too large for the event loop. */
+  /** Whether that batch is too large to scan on the event loop. */
   readonly large: boolean
 }
 
-/** Looks at a record of `batch`: false ends the walk. */
+/** A callback for each record of `batch`. Return false to end the scan. */
 type Visit = (record: RecordReader, batch: Uint8Array) => boolean
 
 export const offsetForTimestamp = Effect.fnUntraced(function* (
@@ -76,7 +76,7 @@ export const offsetForTimestamp = Effect.fnUntraced(function* (
   return hit !== undefined && hit.offset < endOffset ? hit : undefined
 })
 
-/** Looks into the batches from the one at `from` on that can hold the time, until `visit` has enough. */
+/** Scans the batches that can contain the timestamp, starting at `from`, until `visit` returns false. */
 const search = (
   store: PartitionStore,
   timestamp: number,
@@ -86,7 +86,7 @@ const search = (
 ): Paused | undefined => {
   let left = BATCHES_A_TURN
   let paused: Paused | undefined
-  /** False: enough for now, or for good. */
+  /** Returns false if the search is finished or has to pause. */
   const look = (batch: Uint8Array): boolean => {
     const baseOffset = RecordBatch.baseOffset(batch, 0)
     const walked = left-- > 0 ? walkHere(store, batch, visit) : "later"
@@ -153,7 +153,10 @@ export const maxTimestampOf = Effect.fnUntraced(function* (
   return largest < 0 ? undefined : yield* offsetForTimestamp(store, largest, endOffset)
 })
 
-/** Of the whole batches between `logStartOffset` and `endOffset`; `cut`: there is one that begins before the log. */
+/**
+ * Returns the largest timestamp of the whole batches between `logStartOffset` and `endOffset`. `cut` is whether a batch
+ * straddles the log start.
+ */
 const largestWithin = Effect.fnUntraced(function* (
   store: PartitionStore,
   file: SegmentFile,
@@ -165,7 +168,7 @@ const largestWithin = Effect.fnUntraced(function* (
   let landing: Landing | undefined = yield* attempt(store, () =>
     file.landing(Math.max(file.baseOffset, logStartOffset))
   )
-  // The file stays on the disk, whatever becomes of it in the log.
+  // Keep the file on disk, even if it is removed from the log meanwhile.
   file.retain()
   return yield* Effect.gen(function* () {
     while (landing !== undefined) {
@@ -215,7 +218,7 @@ const useBatch = <A>(
     const length = store.context.handles.get(file.logPath).read(buffer.bytes, 0, size, position)
     const batch = buffer.bytes.subarray(0, size)
     if (length < size || !RecordBatch.verifyCrc(batch, 0)) {
-      throw file.damaged(`the batch at position ${position} has a wrong checksum`)
+      throw file.damaged(`the batch at position ${position} has an invalid checksum`)
     }
     return use(batch)
   } finally {
@@ -223,7 +226,10 @@ const useBatch = <A>(
   }
 }
 
-/** `whole`: all records were visited, `enough`: `visit` wants no more, `large`: nothing was done. */
+/**
+ * Scans a batch inline. Returns `whole` if all records were visited, `enough` if `visit` stopped the scan, and `large`
+ * if the batch is too large.
+ */
 const walkHere = (store: PartitionStore, batch: Uint8Array, visit: Visit): "whole" | "enough" | "large" => {
   if (RecordBatch.recordsCount(batch, 0) > HERE_RECORDS_MAX) return "large"
   const reader = openRecords(batch, 0, store.context.decompress, HERE_BYTES_MAX)
@@ -242,7 +248,7 @@ const broken = (store: PartitionStore, batch: Uint8Array, problem: string): Stor
     reason: `the records of the batch at offset ${RecordBatch.baseOffset(batch, 0)} cannot be read: ${problem}`
   })
 
-/** The same for a batch of any size, which holds `offset`. Answers the offset behind it. */
+/** Scans the batch that contains `offset`, whatever its size. Returns the batch's end offset. */
 const walkLarge = (store: PartitionStore, offset: number, visit: Visit): Effect.Effect<number, StorageError> =>
   largeBatches.withPermits(1)(
     Effect.gen(function* () {
@@ -265,7 +271,10 @@ const asStorageError =
   (error: DiskError | StorageError): StorageError =>
     storageError(store.segments.directory, error) as StorageError
 
-/** A copy: the log goes on while it is looked into. undefined: nothing is there any more. */
+/**
+ * Returns a copy of the batch, because the log may change while it is scanned. Returns undefined if the batch no longer
+ * exists.
+ */
 const batchAt = (store: PartitionStore, offset: number): Uint8Array | undefined => {
   const { segments, index } = store
   if (store.deleted || offset >= store.logEndOffset) return undefined
@@ -278,7 +287,7 @@ const batchAt = (store: PartitionStore, offset: number): Uint8Array | undefined 
   return i === index.size ? undefined : walBatch(store, i, new Uint8Array(index.length(i))).slice()
 }
 
-/** Answers what is wrong with the batch. */
+/** Scans a batch in steps. Returns an error message if the batch is malformed. */
 function* walk(batch: Uint8Array, visit: Visit): Steps<string | undefined> {
   const codec = RecordBatch.codecId(batch, 0) as RecordBatch.Codec
   const packed = batch.subarray(RecordBatch.RECORDS_AT)

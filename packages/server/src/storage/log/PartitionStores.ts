@@ -1,11 +1,13 @@
 /**
- * All partition logs of the node: opened by stream, recovered at the first opening, removed when a topic is deleted.
+ * All partition logs of the node. A log is opened by its log id, recovered when it is first opened, and removed when
+ * its topic is deleted.
  *
- * When this layer is built, the checkpoint and the WAL have been read: opening a store then only looks at its directory.
- * What partitions exist is the metadata's business: it calls `open` for each, and `sweep` once all are open, which removes
- * directories of topics that no longer exist. The settler begins after that.
+ * Building this layer reads the checkpoint and the WAL, so opening a store only has to examine its directory. The
+ * metadata decides which partitions exist: it calls `open` for each, and then `sweep`, which removes the directories of
+ * topics that no longer exist. The flusher starts after that.
  *
- * At the end of its scope (after those who append) it writes the checkpoint that makes the next start quick.
+ * When the scope closes, after all appenders have stopped, the layer writes the checkpoint that makes the next startup
+ * fast.
  */
 import { EMPTY_BYTES } from "@chronik-effect/core/base/Bytes.ts"
 import { PRODUCER_BYTES, ProducerBudget } from "@chronik-effect/core/log/ProducerState.ts"
@@ -49,57 +51,70 @@ export interface PartitionStoresOptions {
   readonly decompress: Decompressor
   readonly hasPeers?: boolean
   readonly openFilesMax?: number
-  /** Data settled longer ago is read through the thread pool. Default 512 MiB. */
+  /** Data is read through the thread pool once this many bytes have been flushed after it. Default 512 MiB. */
   readonly warmBytes?: number
-  /** From this size on a batch is written once, into its partition's file. Default 256 KiB. */
+  /** The size from which a batch is written directly to its partition's file. Default 256 KiB. */
   readonly placedBytesMin?: number
-  /** What producers' sequences may take; the default is for tests. */
+  /** The memory limit for producer sequence state. The default is for tests. */
   readonly producerBytesMax?: number
 }
 
 const WARM_BYTES = 512 * 1024 * 1024
-/** Entries of the WAL index beyond which a clean checkpoint would take longer than reading the WAL again. */
+/** Above this many WAL index entries, a clean checkpoint would take longer than rereading the WAL. */
 const CLEAN_BATCHES_MAX = 50_000
-/** Producers beyond which their snapshots are read instead: a checkpoint is one piece of memory. */
+/** Above this many producers, their snapshots are read instead, because a checkpoint is built in a single buffer. */
 const CLEAN_PRODUCERS_MAX = 100_000
 const PRODUCER_BYTES_MAX = 128 * 1024 * 1024
 
 export class PartitionStores extends Context.Service<
   PartitionStores,
   {
-    /** The log of a partition, recovered. Each stream once. */
+    /** Recovers and returns a partition's log. Each log id is opened once. */
     readonly open: (identity: PartitionIdentity) => PartitionStore
-    /** The topic is deleted: nothing of it is readable from now on; its files go in the background. */
+    /**
+     * Deletes the log of a deleted topic. It becomes unreadable immediately, and its files are removed in the
+     * background.
+     */
     readonly delete: (store: PartitionStore) => void
     /**
-     * The node no longer holds this replica, by the metadata entry that ends at `at`: its log goes, its promise stays for a later
-     * life. To be noted, too.
+     * Removes a replica from this node, as of the metadata entry that ends at `at`. Its log is deleted, but its
+     * promised epoch is kept in case the replica returns. Also call `noteDropped`.
      */
     readonly drop: (store: PartitionStore, at: number) => void
-    /** False: the WAL has no room for the note, wait and try again. */
+    /** Records the removal in the WAL. Returns false if there is no space; wait and retry. */
     readonly noteDropped: (stream: number, at: number) => boolean
-    /** Where in the metadata the log of a stream that is not open began here, or ended; 0 when nothing says so. */
+    /**
+     * Returns the metadata offset at which an unopened log was created or removed on this node, or 0 if that is
+     * unknown.
+     */
     readonly hostedAt: (stream: number) => number
-    /** The newest leader epoch in the log of a stream, open or not; -1 for none. */
+    /** Returns the newest leader epoch in a log, open or not, or -1 if there is none. */
     readonly latestEpoch: (stream: number) => number
-    /** The topic of a stream that is not open is deleted: nothing needs to be known of it any more. */
+    /** Discards the state of an unopened log whose topic was deleted. */
     readonly forget: (stream: number) => void
     readonly find: (stream: number) => PartitionStore | undefined
     readonly all: () => Iterable<PartitionStore>
     /**
-     * Before `sweep`: by the metadata up to `at` this node has no replica of a partition. A crash may have kept that, and lost the
-     * note of it or the new name of the directory: what is left would become part of the next log here.
+     * Removes the leftovers of a partition that is not on this node according to the metadata up to `at`. Call it
+     * before `sweep`. A crash may have kept the metadata but lost the drop record or the directory's new name, and the
+     * leftovers would then become part of the partition's next log on this node.
      */
     readonly dropRemains: (partition: Omit<PartitionIdentity, "settings">, at: number) => void
-    /** Removes directories of topics that `isKnown` denies. Once, after all partitions are open. Answers how many. */
+    /**
+     * Removes the directories of topics for which `isKnown` is false, and returns their number. Call it once, after all
+     * partitions are open.
+     */
     readonly sweep: (isKnown: (topicId: string) => boolean) => number
     readonly context: StoreContext
-    /** For the settler: who has frames in that WAL segment, and that it is done with it. */
+    /**
+     * For the flusher: returns the stores that have records in a WAL segment. It calls `forgetSegment` when it is done
+     * with the segment.
+     */
     readonly touchedIn: (segment: number) => ReadonlySet<PartitionStore>
     readonly forgetSegment: (segment: number) => void
-    /** Writes one now: afterwards no start looks into the WAL for what is in files at this moment. */
+    /** Writes a checkpoint now. Afterwards, recovery never looks in the WAL for data that is currently in files. */
     readonly checkpoint: Effect.Effect<void, WalFailed | StorageError>
-    /** Makes sure that a checkpoint covers every frame below `address` that is no batch. */
+    /** Ensures that a checkpoint covers every control record below `address`. */
     readonly coverBelow: (address: number) => Effect.Effect<void, WalFailed | StorageError>
   }
 >()("chronik/PartitionStores") {}
@@ -127,10 +142,10 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     catch: asStorageError(options.dataDir)
   })
   const snapshot = (clean: boolean) => takeCheckpoint(wal, stores, recovering, clean)
-  // One at a time: an older one must not replace a newer one.
+  // Write one checkpoint at a time, so that an older one never replaces a newer one.
   const checkpoints = yield* Semaphore.make(1)
   const leaveOne = Effect.gen(function* () {
-    // Taken before the flush: what is in it is then durable in the WAL too, never ahead of it.
+    // Capture the state before waiting for the WAL sync, so that the checkpoint is never ahead of the durable WAL.
     const content = snapshot(false)
     const rewinds = new Map(Array.from(stores.values(), (store) => [store, store.producers.rewinds]))
     const before = uncovered.address
@@ -141,12 +156,12 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     yield* Effect.andThen(wal.flushed, writeCheckpoint(context, content)).pipe(Effect.onError(() => restore))
     for (const entry of content.partitions) {
       const store = stores.get(entry.stream)
-      // Of a log that was cut or replaced meanwhile it says too much.
+      // The entry is outdated if the log was truncated or replaced meanwhile.
       if (store !== undefined && rewinds.get(store) === store.producers.rewinds) store.checkpointed(entry)
     }
   })
   const checkpoint = leaveOne.pipe(checkpoints.withPermits(1))
-  // In its turn: what one that is being written covers counts when it is on the disk, or not at all.
+  // Decide under the lock: a checkpoint in progress covers nothing until it is on disk.
   const coverBelow = (address: number) =>
     Effect.suspend(() => (uncovered.address >= address ? Effect.void : leaveOne)).pipe(checkpoints.withPermits(1))
 
@@ -160,7 +175,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
   yield* Effect.addFinalizer(() =>
     whenAllIsDurable(wal, leaveCheckpoint).pipe(
       Effect.catchCause((cause) =>
-        Effect.logWarning("The stop could not leave a checkpoint; the next start reads the WAL.", cause)
+        Effect.logWarning("Cannot write a checkpoint at shutdown, so the next start will read the WAL.", cause)
       ),
       Effect.ensuring(Effect.sync(() => context.handles.closeAll()))
     )
@@ -187,7 +202,10 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
   })
 })
 
-/** The metadata log still writes during a stop, and a start takes a WAL that ends before the checkpoint for damaged. */
+/**
+ * Runs `run` once nothing is pending in the WAL. The metadata log still writes during shutdown, and recovery treats a
+ * WAL that ends before the checkpoint as damaged.
+ */
 const whenAllIsDurable = <E>(
   wal: Wal["Service"],
   run: () => Effect.Effect<void, E>
@@ -200,26 +218,30 @@ const writeCheckpoint = ({ disk, dataDirectory }: StoreContext, content: Checkpo
     asStorageError(dataDirectory)
   )
 
-/** At the stop: nobody waits for anything else. */
+/** Writes synchronously. Used at shutdown, when nothing else is waiting. */
 const writeCheckpointNow = ({ disk, dataDirectory }: StoreContext, content: CheckpointContent) =>
   Effect.try({
     try: () => writeWhole(disk, dataDirectory, CHECKPOINT_FILE, encodeCheckpoint(content, disk.crc32)),
     catch: asStorageError(dataDirectory)
   })
 
-/** The clean start believes the checkpoint, not the directory: what was cut must be gone. */
+/**
+ * Completes a store's pending file changes at shutdown. A clean startup trusts the checkpoint and not the directory, so
+ * truncated data must be gone.
+ */
 const finishStore = (store: PartitionStore): void => {
   if (store.failure !== undefined) return
   const { segments } = store
   finishNow(segments)
   segments.applyCutsNow()
   if (!store.owesSnapshot) return
-  // What the settler would have saved before the WAL lets go of the frames: the next start does not read them.
+  // Save what the flusher would have saved before recycling these WAL records, because the next startup does not read
+  // them.
   for (const file of segments.files) if (file.indexesBehind) file.saveIndexes()
   if (!store.producers.isEmpty) saveProducers(store)
 }
 
-/** Address of the oldest frame that is no batch and in no checkpoint; Infinity if there is none. */
+/** The address of the oldest control record that no checkpoint covers, or Infinity if there is none. */
 interface Uncovered {
   address: number
 }
@@ -295,10 +317,10 @@ const readLogs = (context: StoreContext, dataDir: string, uncovered: Uncovered):
   const logs = collectLogs(context.wal, checkpoint)
   uncovered.address = logs.uncoveredAddress
   const directories = new Set(disk.list(directory))
-  // A killed process may have left their names in the page cache only, and from here on they count as made. Before there are any, the
-  // same holds for the name of what is to hold them.
+  // A killed process may have left the partition directories' names only in the page cache, and from here on they count
+  // as durable. If there are none yet, the same applies to the name of their parent.
   disk.syncDirectory(directories.size > 0 ? directory : dataDir)
-  // The clean part describes the WAL of the last run: from the first append on it would be wrong.
+  // The clean part describes the WAL of the last run, and would be wrong after the first append.
   if (checkpoint?.clean)
     writeWhole(disk, dataDir, CHECKPOINT_FILE, encodeCheckpoint(withoutClean(checkpoint), disk.crc32))
   const recovering = { streams: logs.streams, directories }
@@ -316,12 +338,12 @@ const openStore = (
   if (opened !== undefined) return opened
   const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
   const recovered = recovering.streams.get(identity.stream)
-  // A crash may have come between the note that the log was dropped and the end of its files.
+  // A crash may have happened between recording the drop and removing the files.
   if (recovered?.dropped) {
     recovering.directories.delete(name)
     const exists = context.disk.exists(context.disk.join(context.directory, name))
     if (exists && !keepIfFailed(context, name, identity.stream, recovered.hostedAt)) removeDirectory(context, name, 0)
-    // The old files must be gone for good before the WAL says that a log has begun under their name.
+    // The old files must be durably gone before the WAL records a new log under their name.
     context.disk.syncDirectory(context.directory)
   }
   const store = recoverStore(context, identity, recovered, recovering.directories.has(name))
@@ -345,11 +367,12 @@ const takeCheckpoint = (
     producers += store.producers.size
   }
   const isSmall = batches <= CLEAN_BATCHES_MAX && producers <= CLEAN_PRODUCERS_MAX
-  // The next start must look at the files of a failed log again, and must not take the list in memory for complete.
+  // The next startup must examine the files of a failed log again, and must not assume that the in-memory list is
+  // complete.
   const isHealthy = [...stores.values()].every(({ failure }) => failure === undefined)
   const isClean = clean && isSmall && isHealthy && [...recovering.streams.values()].every(({ dropped }) => dropped)
   for (const store of stores.values()) partitions.push(entryOf(store, isClean))
-  // Streams that nobody has opened yet keep what is known of them.
+  // Logs that have not been opened yet keep their recovered state.
   for (const [stream, recovered] of recovering.streams) partitions.push(entryOfRecovered(stream, recovered))
   return { address, clean: isClean, partitions }
 }
@@ -375,7 +398,10 @@ const entryOfRecovered = (stream: number, recovered: RecoveredStream): Partition
   epochs: recovered.epochs.toPairs()
 })
 
-/** If the last file is lost, the log must still end no earlier at the next start. */
+/**
+ * Returns the flushed offset to checkpoint. Even if the last file is lost, the log must not end earlier at the next
+ * startup.
+ */
 const settledOffsetOf = ({ segments, failure, index, logEndOffset }: PartitionStore): number => {
   if (failure === undefined) return Math.max(segments.endOffset, 0)
   return Math.max(segments.endOffset, index.size > 0 ? index.firstOffset : logEndOffset)
@@ -391,7 +417,7 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     deleteHorizonMillis: store.deleteHorizonMillis,
     promised: store.promised,
     hostedAt: store.hostedAt,
-    // Until the next log has repeated the note of the drop, only this hides the frames of the former one.
+    // Until the next log has rewritten the drop record, only this flag hides the WAL records of the previous log.
     dropped: store.followsDrop && store.isBlank,
     hasProducers: store.hasPartialProducers || !store.producers.isEmpty,
     epochs: store.epochs.toPairs()
@@ -413,6 +439,6 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
   }
 }
 
-/** Fails when the checkpoint is damaged or the directory cannot be read. */
+/** Fails if the checkpoint is damaged or the directory cannot be read. */
 export const layer = (options: PartitionStoresOptions): Layer.Layer<PartitionStores, StorageError, Wal | Disk> =>
   Layer.effect(PartitionStores, make(options))

@@ -1,17 +1,19 @@
 /**
- * Large batches, which are written once: into their partition's file at once, and the WAL has a frame that says so (`Placed`).
+ * Direct writes: a large batch is written only once, straight to its partition's segment file, and the WAL gets only a
+ * `Placed` record that points to it.
  *
- * The flight that has the frame is durable when the file is synced, too. Small batches that still lie in the ring before such a
- * one are written to the file with it. From then on all of it is in files like anything that was settled: `read`, retention and
- * the settler know no difference.
+ * The group commit that contains this record is durable only when the segment file has been synced too. Earlier small
+ * batches that are still in the ring are written to the file along with the large one. Afterwards, all of them are
+ * ordinary flushed data to `read`, retention and the flusher.
  *
- * **After a crash** the end of such a file cannot be trusted: what was written and not synced may be there in parts. So nothing is
- * placed before the WAL holds a frame that bounds the files of this partition (a cut at the log end, or an earlier `Placed`), and
- * that frame must be durable and stay until a newer one is. `PlacedRecovery` reads them back.
+ * **After a crash**, the end of such a file cannot be trusted, because unsynced writes may be partly present. A direct
+ * write is therefore allowed only if the WAL holds a record that bounds this partition's files: a truncation at the log
+ * end, or an earlier `Placed`. That record must be durable, and must stay until a newer one is durable.
+ * `PlacedRecovery` reads these records back.
  *
- * A batch goes through the WAL as usual where this is not so, while the settler or the cleaner has the files in hand, and when the
- * files refuse it. So does one that has too much before it; the settler is then asked to move that, or under a steady load no later
- * batch would ever be placed.
+ * A batch goes through the WAL as usual if there is no such record, if the flusher or the cleaner is using the files,
+ * or if the file write fails. It also does so if too much unflushed data precedes it. The flusher is then asked to move
+ * that data, because under a steady load no later batch would ever be written directly otherwise.
  */
 import { PLACED_FRAME_BYTES, writePlacedFrame } from "@chronik-effect/core/log/LogFrames.ts"
 import {
@@ -29,23 +31,25 @@ import type { SegmentFile } from "./SegmentFile.ts"
 import { StorageError } from "./SegmentsContext.ts"
 import { SegmentsWriter } from "./SegmentsWriter.ts"
 
-/** From this size on a sync of its own costs a batch less than being written twice. */
+/** From this size on, an extra sync is cheaper than writing the batch twice. */
 export const PLACED_BYTES_MIN = 256 * 1024
-/** What is taken along from the ring, in one turn of the loop. */
+/** The limits on earlier batches that are copied from the ring with a direct write, all in one tick. */
 const TAKEN_BYTES_MAX = 32 * 1024 * 1024
 const TAKEN_BATCHES_MAX = 256
-/** A frame and its header. */
+/** The size of a `Placed` record, including its header. */
 const FRAME_BYTES = PLACED_FRAME_BYTES + 16
 const FRAMES_MAX = 8
 
-/** Take the usual way. */
+/** The result if the batch has to go through the WAL. */
 export const NOT_PLACED = -2
 
 const NOTHING = new Uint8Array(0)
 
-/** Frames of the WAL that say where the files of a partition end. */
+/** Tracks the WAL records that state where a partition's files end. */
 export class PlacedBounds {
-  /** Addresses: of one that is known to be durable, of one to follow it, and of the newest. */
+  /**
+   * The addresses of the record known to be durable, of the next record to become durable, and of the newest record.
+   */
   durable = -1
   next = -1
   newest = -1
@@ -55,7 +59,7 @@ export class PlacedBounds {
     if (this.next < 0) this.next = address
   }
 
-  /** Whether one is durable that lies at or beyond `from`. */
+  /** Returns whether a durable record exists at or above `from`. */
   holds(from: number, durableAddress: number): boolean {
     if (this.next >= 0 && this.next < durableAddress) {
       this.durable = this.next
@@ -65,19 +69,19 @@ export class PlacedBounds {
   }
 }
 
-/** One `Placed` frame, to be written. */
+/** The content of one `Placed` record that is yet to be written. */
 interface Part {
   readonly file: SegmentFile
   readonly from: number
-  /** Header of the last batch written there. */
+  /** The header of the last batch written to the file. */
   readonly header: Uint8Array
-  /** The file is new, and so is its name. */
+  /** Whether the file is new, so that its name must be synced too. */
   readonly created: boolean
 }
 
 /**
- * Puts the batch `bytes[start, end)` into the files, its base offset and epoch patched where it lies. Answers the address of its
- * frame; -1 when there is no room, wait and try again; or `NOT_PLACED`, and nothing has happened.
+ * Writes the batch `bytes[start, end)` directly to the files, setting its base offset and epoch in place. Returns the
+ * address of its WAL record, -1 if there is no space (wait and retry), or `NOT_PLACED` if nothing was done.
  */
 export const place = (
   store: PartitionStore,
@@ -94,7 +98,7 @@ export const place = (
   if (taken < 0 && leavesRoom(disk, directory, TAKEN_BYTES_MAX)) store.context.onBacklog(store)
   if (!isBounded(store) || taken < 0) return NOT_PLACED
   const written = taken + end - start
-  // The log has its place already, and a start needs some.
+  // If disk space is low, use the WAL: its space is already allocated, and startup needs some free space.
   if (!leavesRoom(disk, directory, written)) return NOT_PLACED
   if (!wal.mayPlace(written, FRAMES_MAX * FRAME_BYTES)) return -1
   setBaseOffset(bytes, start, baseOffset)
@@ -116,7 +120,10 @@ export const place = (
   return address
 }
 
-/** Bytes of the batches that lie in the ring only; -1 when they are too many, have left it, or their segment is being settled. */
+/**
+ * Returns the size of the batches that are only in the ring. Returns -1 if there are too many, if any has left the
+ * ring, or if their WAL segment is being flushed.
+ */
 const takenBytes = ({ index, context }: PartitionStore): number => {
   if (index.size > TAKEN_BATCHES_MAX) return -1
   let bytes = 0
@@ -149,7 +156,7 @@ const isBounded = (store: PartitionStore): boolean => {
   return false
 }
 
-/** undefined: the files did not take it. */
+/** Writes the earlier batches and the large batch. Returns undefined if that is not possible. */
 const writeAll = (
   store: PartitionStore,
   bytes: Uint8Array,
@@ -177,7 +184,7 @@ const writeAll = (
     return parts
   } catch (error) {
     if (!(error instanceof DiskError || error instanceof StorageError)) throw error
-    // The settler will meet the same files and say what is wrong with them.
+    // The flusher will hit the same error and report it.
     if (writer !== undefined) discard(store, writer)
     return undefined
   } finally {
@@ -200,7 +207,7 @@ const discard = (store: PartitionStore, writer: SegmentsWriter): void => {
     writer.discard()
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
-    store.context.report(`The files in ${store.segments.directory} could not be cut back. ${error.message}`)
+    store.context.report(`Cannot roll back a failed write to the files in ${store.segments.directory}. ${error.message}`)
   }
 }
 

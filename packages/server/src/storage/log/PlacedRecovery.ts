@@ -1,9 +1,10 @@
 /**
- * What a start makes of batches that were put straight into files (`PlacedBatches`).
+ * Recovers batches that were written directly to segment files (`PlacedBatches`).
  *
- * Each `Placed` frame says that the files are right up to its batch's end. Of the last flights before a crash that is not known:
- * what they wrote is read back, and where a checksum is wrong the log ends before it. Nobody was told that it was there. What is right
- * may stand in the page cache only, so it is written again and synced, with the names, before anybody hears of it.
+ * Each `Placed` record states that the files are valid up to the end of its batch. That is not certain for the last
+ * group commits before a crash, so their data is read back, and the log ends before the first batch with an invalid
+ * checksum. Such a batch was never acknowledged. Valid data may exist only in the page cache, so it is rewritten and
+ * synced, together with the file names, before it becomes visible.
  */
 import { endOffset, sizeInBytes, verifyCrc } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, Queue } from "effect"
@@ -14,11 +15,11 @@ import { batchSizeAt, LOG_SUFFIX, segmentName } from "./SegmentFile.ts"
 import type { StoreContext } from "./SegmentsContext.ts"
 import type { RecoveredStream } from "./StreamRecovery.ts"
 
-/** From a `Placed` frame. */
+/** A direct write, as described by a `Placed` record. */
 export interface PlacedWrite {
-  /** Base offset of the file. */
+  /** The base offset of the file. */
   readonly file: number
-  /** Position where the write began. */
+  /** The file position at which the write started. */
   readonly from: number
   readonly isProven: boolean
 }
@@ -27,8 +28,9 @@ const PIECE_BYTES = 1 << 20
 const PROOF_DELAY_MS = 50
 
 /**
- * A later block of the WAL proves that a large batch reached its file, so one is written even if the node goes idle. Without it a
- * start would take damage for a torn write, and the replica would forget a batch that it has acknowledged.
+ * Ensures that a WAL block follows each direct write, even if the node goes idle. A later block proves that the large
+ * batch reached its file. Without it, recovery would mistake damage for a torn write, and the replica would forget a
+ * batch that it has acknowledged.
  */
 export const provePlaced = Effect.fnUntraced(function* (context: StoreContext) {
   const placed = yield* Queue.sliding<PartitionStore>(1)
@@ -37,23 +39,23 @@ export const provePlaced = Effect.fnUntraced(function* (context: StoreContext) {
     const store = yield* Queue.take(placed)
     yield* Effect.sleep(PROOF_DELAY_MS)
     yield* context.wal.flushed
-    // If the WAL has no room, other blocks are about to be written.
+    // If the WAL has no space, other blocks are about to be written anyway.
     if (!store.deleted) store.mark(0)
   })
   yield* supervise(
-    { name: "large batch proof", part: "log", waits: { queue: "a large batch" }, restart: "always" },
+    { name: "direct write confirmer", part: "log", waits: { queue: "a direct write" }, restart: "always" },
     Effect.catchTag(Effect.forever(prove), "WalFailed", () => Effect.void)
   )
 })
 
 /**
- * Takes out of the WAL's part what is in files. Answers whether something had to be cut: the WAL must then be told before anything
- * is appended.
+ * Verifies the direct writes, and removes the batches that are in files from the WAL tier. Returns whether the log had
+ * to be truncated, which must then be recorded in the WAL before anything is appended.
  */
 export const settlePlaced = (context: StoreContext, directory: string, recovered: RecoveredStream): boolean => {
   const unproven = recovered.placed.filter(({ written }) => !written.isProven)
   const torn = unproven.find(({ written, endOffset }) => !isWhole(context, directory, written, endOffset))
-  // The names of new files were on their way to the disk with them.
+  // The names of new files may not be durable yet either.
   if (unproven.length > 0 && torn !== unproven[0]) context.disk.syncDirectory(directory)
   if (torn !== undefined) recovered.cutPlaced(torn)
   recovered.placedAreSettled()
@@ -75,7 +77,10 @@ const isWhole = (context: StoreContext, directory: string, { file, from }: Place
   }
 }
 
-/** Bytes of the batches from `from` to the one that ends at `end`; -1 unless all are there and right. */
+/**
+ * Returns the size of the batches from position `from` to the one that ends at offset `end`, or -1 unless all are
+ * present and valid.
+ */
 const wholeLength = (file: DiskFile, from: number, end: number): number => {
   const size = file.size()
   const header = new Uint8Array(64)

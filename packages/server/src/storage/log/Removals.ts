@@ -1,11 +1,13 @@
 /**
- * Files and directories that no log needs any more: removed `file.delete.delay.ms` later, in the thread pool, one at a time.
+ * Deletes files and directories that no log needs any more. They are deleted after `file.delete.delay.ms`, one at a
+ * time, in the thread pool.
  *
- * The delay is for people and tools that look at the files; readers of the broker keep theirs open by themselves. So nobody
- * waits for it when room is short, nor at a stop: a start after a clean one reads no directories of partitions and would
- * never find what was left there.
+ * The delay is only for people and tools that inspect the files; the broker's own readers keep their files open. It is
+ * therefore skipped when disk space is low. It is also skipped at shutdown, because a clean startup does not list the
+ * partition directories and would never find the leftovers.
  *
- * A crash forgets the list. The next start finds the files by their names, or lying below the start of their log.
+ * The list is lost in a crash. The next startup finds the files by their names, or because they are below the start of
+ * their log.
  */
 import { DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
 import { Effect, Queue } from "effect"
@@ -16,7 +18,7 @@ import type { SegmentFileHandles } from "./SegmentFileHandles.ts"
 import type { Segments } from "./Segments.ts"
 import { markStart } from "./StartMarker.ts"
 
-/** Of the disk: with less of it free nothing waits. */
+/** If less than this fraction of the disk is free, files are deleted without delay. */
 const ROOM_SHARE_MIN = 0.1
 
 export interface RemovalParts {
@@ -29,11 +31,17 @@ export interface RemovalParts {
 
 interface Removal {
   readonly path: string
-  /** The log that it was a part of. Once that is abandoned the file has gone with its directory, and the path may be another's. */
+  /**
+   * The log that the file belonged to. Once that log is abandoned, the file has gone with its directory, and the path
+   * may belong to another log.
+   */
   readonly of: Segments | undefined
 }
 
-/** Logs whose start the WAL does not know, each with the offset below which its files go. */
+/**
+ * Returns the logs whose start offset is not recorded in the WAL, each with the offset below which its files are
+ * deleted.
+ */
 const unnotedStarts = (due: ReadonlyArray<Removal>): ReadonlyMap<Segments, number> =>
   new Map(due.flatMap(({ of }) => (of?.isStartUnnoted ? [[of, of.removedBelow]] : [])))
 
@@ -57,14 +65,17 @@ export class Removals {
     Queue.offerUnsafe(this.#wakeUps, undefined)
   }
 
-  /** Room is wanted: what waits goes now. */
+  /** Deletes all waiting files now, because disk space is needed. */
   hurry(): void {
     if (this.#waiting.size === 0) return
     this.#isHurried = true
     Queue.offerUnsafe(this.#wakeUps, undefined)
   }
 
-  /** On the caller's thread: only at the stop. Deleted topics are left to the next start, which finds them. Throws `DiskError`. */
+  /**
+   * Deletes all waiting files on the calling thread, at shutdown. Directories of deleted topics are left for the next
+   * startup, which finds them. Throws `DiskError`.
+   */
   finishNow(): void {
     const { disk, handles } = this.#parts
     const due = this.#due(Number.POSITIVE_INFINITY)
@@ -76,7 +87,7 @@ export class Removals {
     }
   }
 
-  /** The fiber's whole life. */
+  /** The fiber's main loop. */
   readonly run: Effect.Effect<never, WalFailed> = Effect.suspend(() => this.#loop())
 
   readonly #loop = Effect.fnUntraced(function* (this: Removals) {
@@ -107,9 +118,9 @@ export class Removals {
     return space !== undefined && space.usableBytes < space.totalBytes * ROOM_SHARE_MIN
   }
 
-  /** Once the WAL's word on them is durable. Failures are left to the next start. */
+  /** Deletes the files once the WAL records that remove them are durable. Failures are left for the next startup. */
   readonly #removeAll = Effect.fnUntraced(function* (this: Removals, due: ReadonlyArray<Removal>) {
-    // Before the flush: a start that is noted during the flush is not yet durable after it.
+    // Check before waiting for the WAL sync: a log start that is recorded during the sync is not yet durable after it.
     const unnoted = unnotedStarts(due)
     yield* this.#parts.wal.flushed
     for (const [log, offset] of unnoted) {
@@ -125,7 +136,7 @@ export class Removals {
       }
       yield* this.#remove(path).pipe(
         Effect.catchTag("DiskError", (error) =>
-          Effect.logWarning(`${path} could not be removed and is tried again at the next start: ${error.message}`)
+          Effect.logWarning(`Cannot remove ${path}; the next start will try again: ${error.message}`)
         )
       )
     }

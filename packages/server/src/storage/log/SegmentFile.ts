@@ -1,12 +1,12 @@
 /**
- * One segment of a partition on disk, in Kafka's format: `<base offset, 20 digits>.log` with the record batches one after
- * the other, and its sparse `.index` and `.timeindex`.
+ * One segment of a partition on disk, in Kafka's format: `<base offset, 20 digits>.log` holds the record batches, with
+ * a sparse `.index` and `.timeindex`.
  *
- * Only the `.log` is ever fsynced. What lies beyond `size` is not part of the log: it was written by a settle that has not
- * been confirmed. Indexes only say where a search begins; every batch that a search lands on is checked against what the
- * index promised, and a broken or missing index is rebuilt from the `.log`.
+ * Only the `.log` is ever fsynced. Bytes beyond `size` are not part of the log; they come from a flush that has not
+ * been confirmed. The indexes only say where a search starts. The batch that a search lands on is checked against the
+ * index entry, and a broken or missing index is rebuilt from the `.log`.
  *
- * Batches follow each other without gaps: that makes a flipped bit in the part of a header that no CRC covers visible.
+ * Batch offsets have no gaps, which exposes a flipped bit in the header fields that the CRC does not cover.
  */
 import { OffsetIndex } from "@chronik-effect/core/log/OffsetIndex.ts"
 import { TimeIndex } from "@chronik-effect/core/log/TimeIndex.ts"
@@ -21,46 +21,55 @@ const SCAN_BYTES = 64 * 1024
 
 export const segmentName = (baseOffset: number): string => String(baseOffset).padStart(20, "0")
 
-/** Where a scan may begin, and what it must find there: the batch's base offset, or its last one, or -1 for either. */
+/**
+ * A position at which a scan may start, and the batch expected there: its base offset or its last offset. The other one
+ * is -1.
+ */
 export interface Landing {
   readonly position: number
   readonly baseOffset: number
   readonly lastOffset: number
 }
 
-/** Called per batch with a buffer that holds at least its header at `pos`, of a control batch all of it. False ends the scan. */
+/**
+ * A callback for each batch. The buffer holds at least the header at `pos`, and the whole batch if it is a control
+ * batch. Return false to end the scan.
+ */
 export type HeaderVisitor = (bytes: Uint8Array, pos: number, position: number, size: number) => boolean
 
 export class SegmentFile {
   readonly context: StoreContext
-  /** Path without suffix. */
+  /** The path without a suffix. */
   readonly path: string
   readonly baseOffset: number
   endOffset: number
-  /** Bytes of the `.log` that belong to the log. */
+  /** The number of bytes in the `.log` that belong to the log. */
   size: number
-  /** Of the first batch: decides with `segment.ms`. undefined: not yet known. */
+  /** The timestamp of the first batch, for `segment.ms`. Undefined if it is not known yet. */
   firstTimestamp: number | undefined
-  /** When it was first seen and when it last grew, as far as this process knows: the age of records without timestamps. */
+  /** When this process first saw the file, and when it last grew. Used as the age of records without timestamps. */
   seenMillis: number | undefined
   grownMillis: number | undefined
-  /** Bytes since the last index entry, while this is the active file. */
+  /** The bytes since the last index entry, while this is the active file. */
   bytesSinceIndex = 0
-  /** `context.settledBytes` after the last append: how recent its end is. */
+  /** The value of `context.settledBytes` after the last append, which shows how recent the file's end is. */
   settledMark = -1
-  /** A settle appends to it: its indexes are ahead of what is saved. */
+  /** Whether a flush is appending to the file, so that its indexes are ahead of the saved ones. */
   isBeingWritten = false
-  /** Its indexes have entries that were never saved. */
+  /** Whether the indexes have entries that were never saved. */
   indexesBehind = false
-  /** It lies below the log start, and may be gone from the disk. */
+  /** Whether the file is below the log start and may already be deleted. */
   isRemoved = false
-  /** Takes no more batches: the cleaner has it in hand, or has made it. */
+  /** Whether the file accepts no more batches, because the cleaner is processing it or created it. */
   closed = false
-  /** When the first of its cleaned tombstones may go; Infinity: there is none. undefined: not known since the start. */
+  /**
+   * When the first of the file's cleaned tombstones may be removed. Infinity if there is none, and undefined if unknown
+   * since startup.
+   */
   deleteHorizonMillis: number | undefined
-  /** Raised when it was cut: what an asynchronous read brings from before is void. */
+  /** Incremented on truncation, which invalidates asynchronous reads that started earlier. */
   version = 0
-  /** [verifiedFrom, verifiedTo) had right CRCs since it was settled. */
+  /** The byte range [verifiedFrom, verifiedTo) whose CRCs have been verified since it was flushed. */
   verifiedFrom = 0
   verifiedTo = 0
 
@@ -72,7 +81,7 @@ export class SegmentFile {
   #time: TimeIndex | undefined
   #indexSaved = 0
   #timeSaved = 0
-  /** Where the last read ended: sequential readers need no index. */
+  /** Where the last read ended, so that sequential readers need no index. */
   #cursorOffset = -1
   #cursorPosition = 0
 
@@ -95,13 +104,16 @@ export class SegmentFile {
     return [this.path + INDEX_SUFFIX, this.path + TIME_INDEX_SUFFIX]
   }
 
-  /** The `.log` has another name now: a cleaned file before it has taken the place of the old ones, or one of those. */
+  /**
+   * Records that the `.log` has a different name. Used during a swap, for the cleaned file and for the files it
+   * replaces.
+   */
   movedTo(logPath: string): void {
     this.context.handles.close(this.#logPath)
     this.#logPath = logPath
   }
 
-  /** Somebody reads from it across suspensions: it stays on the disk until `release`. */
+  /** Keeps the file on disk until `release`, for a reader that suspends. */
   retain(): void {
     this.#readers++
   }
@@ -112,13 +124,13 @@ export class SegmentFile {
     this.#unread = undefined
   }
 
-  /** Runs `then` once nobody reads from it any more: now, or at the last `release`. At most one. */
+  /** Runs `then` once the file has no readers: now, or at the last `release`. Only one callback can be pending. */
   whenUnread(then: () => void): void {
     if (this.#readers === 0) then()
     else this.#unread = then
   }
 
-  /** Whether the bytes from `position` on were settled so recently that they are in the page cache. */
+  /** Returns whether the bytes from `position` on were flushed recently enough to be in the page cache. */
   isWarm(position: number): boolean {
     if (this.settledMark < 0) return false
     return this.context.settledBytes - this.settledMark + (this.size - position) <= this.context.warmBytes
@@ -143,7 +155,7 @@ export class SegmentFile {
     this.#cursorPosition = position
   }
 
-  /** Where to begin in search of `offset`, at most about `index.interval.bytes` before it. */
+  /** Returns where to start scanning for `offset`, at most about `index.interval.bytes` before it. */
   landing(offset: number): Landing {
     if (offset === this.#cursorOffset) return { position: this.#cursorPosition, baseOffset: offset, lastOffset: -1 }
     const index = this.offsetIndex()
@@ -152,7 +164,10 @@ export class SegmentFile {
     return { position: index.position(entry), baseOffset: -1, lastOffset: index.lastOffset(entry) }
   }
 
-  /** Bytes from the index entry before `offset` to the next one: far more than the index's interval where a large batch lies between. */
+  /**
+   * Returns the bytes between the index entries around `offset`. This far exceeds the index interval if a large batch
+   * lies between them.
+   */
   landingSpan(offset: number): number {
     const index = this.offsetIndex()
     const entry = index.entryBefore(offset)
@@ -170,11 +185,11 @@ export class SegmentFile {
     return this.#time!
   }
 
-  /** The largest timestamp and the last offset of the first batch that has it. */
+  /** Returns the largest timestamp and the last offset of the first batch that has it. */
   largestTimestamp(): { readonly timestamp: number; readonly offset: number } {
     if (this.#largest !== undefined) return this.#largest
     const time = this.timeIndex()
-    // The last entry is the truth of everything up to its offset; what follows it is scanned.
+    // The last entry covers everything up to its offset, so only the rest is scanned.
     const known =
       time.size === 0 ? undefined : { timestamp: time.timestamp(time.size - 1), offset: time.offset(time.size - 1) }
     let largest = known ?? { timestamp: -1, offset: this.baseOffset }
@@ -187,7 +202,7 @@ export class SegmentFile {
     return largest
   }
 
-  /** -1 when the first batch has none. */
+  /** Returns the timestamp of the first batch, or -1 if it has none. */
   firstBatchTimestamp(): number {
     if (this.firstTimestamp === undefined) {
       this.scan({ position: 0, baseOffset: this.baseOffset, lastOffset: -1 }, (bytes, pos) => {
@@ -202,13 +217,16 @@ export class SegmentFile {
     this.#largest = { timestamp, offset }
   }
 
-  /** Base, end, size, largest timestamp and its offset, first timestamp; -2 for a timestamp that is not known. */
+  /**
+   * Returns base offset, end offset, size, largest timestamp, its offset, and first timestamp. Unknown timestamps are
+   * -2.
+   */
   toCheckpoint(): ReadonlyArray<number> {
     const { timestamp, offset } = this.#largest ?? { timestamp: -2, offset: -2 }
     return [this.baseOffset, this.endOffset, this.size, timestamp, offset, this.firstTimestamp ?? -2]
   }
 
-  /** Gives the memory of the indexes back; they are loaded again when needed. False: not now. */
+  /** Frees the indexes, which are reloaded when needed. Returns false if they cannot be freed now. */
   unloadIndexes(): boolean {
     if (this.isBeingWritten || (this.indexesBehind && !this.#trySave())) return false
     this.#index = undefined
@@ -220,7 +238,7 @@ export class SegmentFile {
     return (this.#index?.bytes.length ?? 0) + (this.#time?.bytes.length ?? 0)
   }
 
-  /** A new file has empty indexes; nothing is read. */
+  /** Starts empty indexes for a new file, without reading anything. */
   beginIndexes(): void {
     this.#index = new OffsetIndex(this.baseOffset)
     this.#time = new TimeIndex(this.baseOffset)
@@ -237,7 +255,7 @@ export class SegmentFile {
     }
   }
 
-  /** Writes what was added to the indexes since the last time. Not synced: they can be rebuilt. */
+  /** Writes the index entries added since the last save. They are not synced, because they can be rebuilt. */
   saveIndexes(): void {
     if (this.#index === undefined || this.#time === undefined) return
     this.indexesBehind = false
@@ -245,7 +263,7 @@ export class SegmentFile {
     this.#timeSaved = this.#save(TIME_INDEX_SUFFIX, this.#time.bytes, this.#timeSaved)
   }
 
-  /** Only what lies before `size` and `endOffset` counts from now on, as far as memory is concerned. */
+  /** Truncates the in-memory indexes to `size` and `endOffset`. */
   cutIndexes(): void {
     const index = this.offsetIndex()
     const time = this.timeIndex()
@@ -260,8 +278,8 @@ export class SegmentFile {
   }
 
   /**
-   * Visits batch headers from `landing` to the end; returns the position where it stopped: `size`, or the first place that
-   * holds no batch continuing the log.
+   * Visits batch headers from `landing` to the end. Returns the position at which it stopped: `size`, or the first
+   * position without a batch that continues the log.
    */
   scan(landing: Landing, visit: HeaderVisitor, endPosition = this.size, pieceBytes = SCAN_BYTES): number {
     const buffer = this.context.buffers.lease(pieceBytes)
@@ -293,7 +311,10 @@ export class SegmentFile {
     }
   }
 
-  /** Position of the batch that contains `offset`, and its base; throws `StorageError` when it cannot be found. */
+  /**
+   * Returns the position and base offset of the batch that contains `offset`. Throws `StorageError` if it cannot be
+   * found.
+   */
   locate(offset: number): { readonly position: number; readonly baseOffset: number; readonly size: number } {
     let found: { position: number; baseOffset: number; size: number } | undefined
     this.scan(this.landing(offset), (bytes, pos, position, size) => {
@@ -302,7 +323,7 @@ export class SegmentFile {
       return false
     })
     if (found === undefined || found.baseOffset > offset) {
-      throw this.damaged(`offset ${offset} should be in this file but no batch holds it`)
+      throw this.damaged(`offset ${offset} should be in this file, but no batch contains it`)
     }
     return found
   }
@@ -329,7 +350,7 @@ export class SegmentFile {
     }
   }
 
-  /** Whether the batch that the last entry names is there. */
+  /** Returns whether the batch that the last index entry points to exists. */
   #isPlausible(index: OffsetIndex): boolean {
     if (index.size === 0) return true
     const last = index.size - 1
@@ -342,7 +363,7 @@ export class SegmentFile {
     return found
   }
 
-  /** Adds the entries for the end of the log that the files on disk lack: they are not synced with it. */
+  /** Adds the entries that the index files lack at the end, because they are not synced with the log. */
   #completeIndexes(index: OffsetIndex, time: TimeIndex): void {
     const last = index.size - 1
     let since = 0
@@ -369,10 +390,10 @@ export class SegmentFile {
   #save(suffix: string, bytes: Uint8Array, saved: number): number {
     const path = this.path + suffix
     const file = this.context.handles.get(path, saved === 0)
-    // A cut may have left a longer file.
+    // After a truncation, the file on disk may be too long.
     if (saved > 0 && file.size() > saved) file.truncate(saved)
     if (bytes.length > saved) file.write(bytes, saved, bytes.length - saved, saved)
-    // Indexes are written once a settle and read once: their descriptors are not worth a place.
+    // Index files are written once per flush and read once, so their descriptors are not worth caching.
     this.context.handles.close(path)
     return bytes.length
   }
@@ -380,7 +401,10 @@ export class SegmentFile {
 
 export const INDEX_INTERVAL_BYTES = 4096
 
-/** Size of the batch at `pos` if it can be one and continues the log at `expected` (-1: anywhere); 0 otherwise. */
+/**
+ * Returns the size of the batch at `pos` if its header is plausible and its base offset is `expected` (-1 for any).
+ * Otherwise returns 0.
+ */
 export const batchSizeAt = (bytes: Uint8Array, pos: number, expected: number, available: number): number => {
   const size = RecordBatch.sizeInBytes(bytes, pos)
   if (size < RecordBatch.HEADER_BYTES || size > available || RecordBatch.magic(bytes, pos) !== RecordBatch.MAGIC)
@@ -389,7 +413,7 @@ export const batchSizeAt = (bytes: Uint8Array, pos: number, expected: number, av
   return expected >= 0 && RecordBatch.baseOffset(bytes, pos) !== expected ? 0 : size
 }
 
-/** A `StorageError` for whatever stopped work on `path`; defects stay what they are. */
+/** Converts a disk error on `path` to a `StorageError`. Other errors are returned unchanged. */
 export const storageError = (path: string, error: unknown): unknown =>
   error instanceof DiskError ? new StorageError({ path, reason: error.message, isDamage: isUnreadable(error) }) : error
 

@@ -1,17 +1,20 @@
 /**
- * Buffers for reads from files and for the settler, in two sizes, used again and again, because fresh memory costs more to
- * touch than to fill.
+ * A pool of buffers in two sizes, for file reads and for the flusher. Buffers are reused because touching fresh memory
+ * costs more than filling it.
  *
- * The first ones lie in the memory that CRCs are computed in, so that a batch is checked without a copy. When all of a size
- * are out a plain one is made, and used again unless the garbage collector comes first; the number of those is the number of answers in flight beyond the
- * pool, which the connections bound.
+ * The pooled buffers are in the CRC module's memory, so a batch can be checksummed without a copy. If all buffers of a
+ * size are in use, an ordinary buffer is allocated, and reused unless it is garbage collected first. There is one such
+ * buffer per in-flight response beyond the pool, so the connections bound their number.
  */
 import { crcMemory } from "@chronik-effect/core/base/Crc32c.ts"
 import type { Lease } from "../../io/Slabs.ts"
 
 export const BUFFER_BYTES = 1024 * 1024
 export const BUFFERS_KEPT = 16
-/** For the answers of clients that fetch in small pieces: a batch of Kafka's usual largest size and the way to it. */
+/**
+ * The size for clients that fetch small amounts. It fits a batch of Kafka's usual maximum size, plus the bytes scanned
+ * to reach it.
+ */
 const SMALL_BYTES = 128 * 1024
 const SMALL_KEPT = 48
 
@@ -19,7 +22,7 @@ export interface PooledBuffer extends Lease {
   readonly bytes: Uint8Array
 }
 
-/** Buffers of one size. */
+/** The buffers of one size. */
 class Pool {
   readonly bytes: number
   readonly #kept: number
@@ -32,7 +35,7 @@ class Pool {
     this.#kept = kept
   }
 
-  /** A kept one, or undefined when all are out. */
+  /** Returns a pooled buffer, or undefined if all are in use. */
   take(): Uint8Array | undefined {
     const free = this.#free.pop()
     if (free !== undefined || this.#made === this.#kept) return free
@@ -60,7 +63,7 @@ class Pool {
 export class SegmentFileBuffers {
   readonly #large: Pool
   readonly #small = new Pool(SMALL_BYTES, SMALL_KEPT)
-  /** Leased and not yet released. */
+  /** The number of buffers that are leased and not yet released. */
   leased = 0
   #leasedBytes = 0
 
@@ -68,12 +71,12 @@ export class SegmentFileBuffers {
     this.#large = new Pool(BUFFER_BYTES, kept)
   }
 
-  /** More than half of what is kept is out: who can do with less memory should. */
+  /** Whether more than half of the pool is in use. Callers that can manage with less memory should then do so. */
   get scarce(): boolean {
     return this.#leasedBytes > (this.#large.capacityBytes + this.#small.capacityBytes) / 2
   }
 
-  /** A buffer of at least `length` bytes. Contents are arbitrary. */
+  /** Leases a buffer of at least `length` bytes, with arbitrary content. */
   lease(length: number): PooledBuffer {
     if (length > BUFFER_BYTES) return this.#leased(new Uint8Array(length), undefined)
     const pool = length <= SMALL_BYTES ? this.#small : this.#large

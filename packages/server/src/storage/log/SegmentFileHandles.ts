@@ -1,8 +1,8 @@
 /**
- * Open files of the partitions, least recently used out first: a bound on descriptors, whatever the number of partitions.
+ * An LRU cache of open partition files, which bounds the number of descriptors regardless of the number of partitions.
  *
- * A handle may be closed at any later call of `get` unless it is pinned; so nothing keeps one across a suspension without
- * `pin`. Closing a descriptor under an operation in the thread pool would let it hit another file.
+ * Any later call of `get` may close a handle that is not pinned, so a handle must not be kept across a suspension
+ * without `pin`. If a descriptor were closed during a thread pool operation, that operation could hit another file.
  */
 import type { Disk, DiskFile } from "../../io/Disk.ts"
 
@@ -16,9 +16,9 @@ interface Entry {
 export class SegmentFileHandles {
   readonly #disk: Disk["Service"]
   readonly #max: number
-  /** In order of use, oldest first. */
+  /** The open files, least recently used first. */
   readonly #open = new Map<string, Entry>()
-  /** Closed by name and still pinned: the name may already be another file's. */
+  /** Files that were closed but are still pinned. Their names may already belong to other files. */
   readonly #doomed = new Map<DiskFile, Entry>()
 
   constructor(disk: Disk["Service"], max = OPEN_FILES_MAX) {
@@ -30,12 +30,15 @@ export class SegmentFileHandles {
     return this.#open.size
   }
 
-  /** For use within this turn only. Opens for reading and writing; `create` makes the file anew. Throws `DiskError`. */
+  /**
+   * Returns a read-write handle that is valid only in this tick. `create` creates or empties the file. Throws
+   * `DiskError`.
+   */
   get(path: string, create = false): DiskFile {
     return this.#entry(path, create).file
   }
 
-  /** The file, kept open until `unpin`. */
+  /** Returns a handle that stays open until `unpin`. */
   pin(path: string): DiskFile {
     const entry = this.#entry(path, false)
     entry.pins++
@@ -58,7 +61,7 @@ export class SegmentFileHandles {
     return (this.#open.get(path)?.pins ?? 0) > 0
   }
 
-  /** Closes the file, now or after its last pin. Its name is free at once. */
+  /** Closes the file, now or after its last pin is released. Its name can be reused immediately. */
   close(path: string): void {
     const entry = this.#open.get(path)
     if (entry === undefined) return
@@ -74,7 +77,7 @@ export class SegmentFileHandles {
   #entry(path: string, create: boolean): Entry {
     let entry = this.#open.get(path)
     if (entry !== undefined && !create) {
-      // Last in the order of the map is the most recently used one.
+      // Move the entry to the end of the map, which is the most recently used position.
       this.#open.delete(path)
       this.#open.set(path, entry)
       return entry

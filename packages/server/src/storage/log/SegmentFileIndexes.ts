@@ -1,15 +1,16 @@
 /**
- * Bounds the memory of loaded index files: the least recently used ones are unloaded, whatever the number of partitions.
+ * Bounds the memory of loaded indexes, regardless of the number of partitions, by unloading the least recently used
+ * ones.
  */
 import type { SegmentFile } from "./SegmentFile.ts"
 
 const INDEX_BYTES_MAX = 24 * 1024 * 1024
-/** What the objects around a loaded index cost. */
+/** The memory overhead of the objects around a loaded index. */
 const OVERHEAD_BYTES = 512
 
 export class SegmentFileIndexes {
   readonly #bytesMax: number
-  /** In order of use, oldest first, with what each was counted as. */
+  /** The loaded files, least recently used first, each with the size it was charged. */
   readonly #loaded = new Map<SegmentFile, number>()
   #bytes = 0
 

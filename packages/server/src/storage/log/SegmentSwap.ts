@@ -1,19 +1,21 @@
 /**
- * Puts a cleaned file in the place of the files that it was made of, so that a crash leaves the old ones or the new one.
+ * Replaces segment files with the cleaned file that was built from them, so that a crash leaves either the old files or
+ * the new one.
  *
- * Names, in the partition's directory (`base` and `end` are offsets, the new file holds [base, end)):
+ * The steps, in the partition's directory (the new file holds the offsets [base, end)):
  * ```
- *   1  <base>.<end>.cleaned            written and synced; a crash removes it
- *   2  <base>.<end>.swap               renamed, directory synced: from here on a crash completes the swap
- *   3  <old base>.log.<n>.deleted …    the old ones out of the way, their indexes removed; directory synced
- *   4  <base>.log                      renamed, its indexes written, directory synced
+ *   1  <base>.<end>.cleaned          write and sync; recovery deletes this file
+ *   2  <base>.<end>.swap             rename, sync the directory; from here on, recovery completes the swap
+ *   3  <old base>.log.<n>.deleted …  move the old files aside, remove their indexes, sync the directory
+ *   4  <base>.log                    rename, write the indexes, sync the directory
  * ```
- * In memory the new file takes the place of the old ones between 2 and 3, under its name of then. Two syncs of the directory
- * in between, because a file system need not keep the order of renames: an old index must never stand beside a new log.
+ * In memory, the new file replaces the old ones between steps 2 and 3, under its `.swap` name. The directory is synced
+ * between the steps because a file system need not preserve the order of renames, and an old index must never sit next
+ * to a new log.
  *
- * A start (`completeSwaps`) does 3 and 4 for each `.swap` that it finds, as often as it must. Readers of an old file keep it
- * until they release it. What a stop interrupts after 2 is finished by `finishNow`; until then the swap is on the list
- * `unfinished` of the partition's `Segments`.
+ * At startup, `completeSwaps` runs steps 3 and 4 for each `.swap` file, and can safely be repeated. Readers of an old
+ * file keep it until they release it. If a shutdown interrupts a swap after step 2, `finishNow` completes it. Until
+ * then, the swap is in the `unfinished` list of the partition's `Segments`.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Effect } from "effect"
@@ -31,32 +33,32 @@ const SWAP_NAME = /^(\d{20})\.(\d+)\.swap$/
 export const cleanedPath = (segments: Segments, baseOffset: number, endOffset: number): string =>
   segments.context.disk.join(segments.directory, `${segmentName(baseOffset)}.${endOffset}${CLEANED_SUFFIX}`)
 
-/** What is left of a cleaning that never reached step 2. */
+/** Returns whether this is the leftover of a compaction that never reached step 2. */
 export const isUnfinishedName = (name: string): boolean => name.endsWith(CLEANED_SUFFIX)
 
-/** A swap that a start has to complete. */
+/** Returns whether this is a swap that recovery has to complete. */
 export const isSwapName = (name: string): boolean => SWAP_NAME.test(name)
 
-/** A swap that has taken place in memory. */
+/** A swap that has taken effect in memory. */
 export interface Swap {
   readonly file: SegmentFile
-  /** The old files' logs that still have their names. */
+  /** The old files that have not been renamed yet. */
   readonly old: Array<SegmentFile>
-  /** Steps 3 and 4 in full. */
+  /** Whether steps 3 and 4 are complete. */
   done: boolean
 }
 
-/** Whether `old` still are neighbours in the log, as they were when their cleaning began. */
+/** Returns whether the `old` files are still adjacent in the log, as they were when their compaction started. */
 const isCurrent = (segments: Segments, old: ReadonlyArray<SegmentFile>, endOffset: number): boolean => {
   const at = segments.files.indexOf(old[0]!)
   return at >= 0 && old.at(-1)!.endOffset === endOffset && old.every((file, i) => segments.files[at + i] === file)
 }
 
 /**
- * Steps 2 to 4. False: the log has changed since the cleaning began, and nothing was done.
+ * Runs steps 2 to 4. Returns false, having done nothing, if the log has changed since the compaction started.
  *
- * **Errors** before the swap took place in memory the old files count and the new one is removed; afterwards the new one
- * counts, and what is left of the steps is tried again by `finish`.
+ * **Errors** Before the swap takes effect in memory, the old files stay valid and the new file is removed. After that,
+ * the new file is valid, and `finish` retries the remaining steps.
  */
 export const swapIn = Effect.fnUntraced(function* (
   segments: Segments,
@@ -64,7 +66,7 @@ export const swapIn = Effect.fnUntraced(function* (
   file: SegmentFile
 ): Effect.fn.Return<boolean, DiskError | StorageError> {
   const { context } = segments
-  assert(segments.unfinished.length === 0, "a swap begins when the one before it is finished")
+  assert(segments.unfinished.length === 0, "a swap must not start before the previous swap is finished")
   assert(
     file.baseOffset === old[0]!.baseOffset && file.endOffset >= old.at(-1)!.endOffset,
     "a cleaned file must hold the offsets of the files that it replaces"
@@ -90,14 +92,14 @@ export const swapIn = Effect.fnUntraced(function* (
   return true
 })
 
-/** A swap that did not take place must not be completed by a later start, over files that have changed since. */
+/** Removes the file of an abandoned swap. A later startup must not complete it over files that have changed since. */
 const takeBack = (segments: Segments, swapPath: string): Effect.Effect<void> =>
   Effect.sync(() => {
     segments.context.handles.close(swapPath)
     segments.removeOrKeepFromCleaning(swapPath)
   })
 
-/** Steps 3 and 4 of what is unfinished. */
+/** Runs steps 3 and 4 for all unfinished swaps. */
 export const finish = Effect.fnUntraced(function* (
   segments: Segments
 ): Effect.fn.Return<void, DiskError | StorageError> {
@@ -114,7 +116,7 @@ export const finish = Effect.fnUntraced(function* (
   }
 })
 
-/** The same on the caller's thread: only at the stop. Throws `DiskError`. */
+/** Like `finish`, but on the calling thread, at shutdown. Throws `DiskError`. */
 export const finishNow = (segments: Segments): void => {
   const { disk } = segments.context
   for (const swap of segments.unfinished) {
@@ -126,7 +128,7 @@ export const finishNow = (segments: Segments): void => {
   segments.unfinished.length = 0
 }
 
-/** Step 3. What has been moved leaves the list, so that a second attempt goes on where the first one failed. */
+/** Step 3. Each moved file is removed from the list, so a retry continues where the first attempt failed. */
 const moveOldAway = (segments: Segments, swap: Swap): void => {
   const { context } = segments
   for (let file = swap.old[0]; file !== undefined; file = swap.old[0]) {
@@ -166,10 +168,10 @@ const foundSwaps = (names: ReadonlyArray<string>): ReadonlyArray<FoundSwap> =>
       const match = SWAP_NAME.exec(name)
       return match === null ? [] : [{ name, baseOffset: Number(match[1]), endOffset: Number(match[2]) }]
     })
-    // Of two that overlap, the later one was made of the earlier one: it is the larger, and must come last.
+    // If two swaps overlap, the later one was built from the earlier one, so it is the larger and must come last.
     .sort((a, b) => a.endOffset - a.baseOffset - (b.endOffset - b.baseOffset))
 
-/** Completes the swaps that a crash interrupted. At start, on the caller's thread. Throws `DiskError`. */
+/** Completes the swaps that a crash interrupted. Runs at startup, on the calling thread. Throws `DiskError`. */
 export const completeSwaps = (segments: Segments): void => {
   const { context, directory } = segments
   const { disk } = context
@@ -188,7 +190,7 @@ export const completeSwaps = (segments: Segments): void => {
   }
 }
 
-/** Also of a log whose own name the crash has taken already. */
+/** Removes the indexes in the swap's range, including those whose `.log` was already renamed before the crash. */
 const removeIndexesOf = (disk: Disk["Service"], directory: string, swap: FoundSwap): void => {
   for (const name of disk.list(directory)) {
     const suffix = [INDEX_SUFFIX, TIME_INDEX_SUFFIX].find((one) => name.endsWith(one))

@@ -1,10 +1,10 @@
 /**
- * The segment files of one partition, in offset order, and their directory (`DirectoryName`), which appears with the first
- * file.
+ * The segment files of one partition, in offset order, and their directory (`DirectoryName`), which is created with the
+ * first file.
  *
- * Files are disjoint and adjacent. A cut (`truncateTo`) counts in memory at once; on disk it is done by `applyCuts`, which
- * the settler calls when the note of the cut in the WAL is durable: before that a crash must still find the old bytes.
- * Removed files (`removeBelow`, a cut) are unlinked in the background.
+ * The files are disjoint and adjacent. A truncation (`truncateTo`) takes effect in memory immediately. `applyCuts`
+ * applies it on disk, and the flusher calls that only when the truncation's WAL record is durable, because until then a
+ * crash must still find the old bytes. Files removed by `removeBelow` or a truncation are unlinked in the background.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { DiskError } from "../../io/Disk.ts"
@@ -20,45 +20,57 @@ const NO_FILES: Array<SegmentFile> = []
 export class Segments {
   readonly context: StoreContext
   readonly directory: string
-  /** In offset order. Replaced, never changed, by those who remove; the settler appends. */
+  /** The files in offset order. Removals replace the array instead of changing it; the flusher appends to it. */
   files: Array<SegmentFile> = NO_FILES
-  /** Whether the directory exists, and its entry is durable. */
+  /** Whether the directory exists and its name is durable. */
   directoryExists = false
-  /** Content of the leader epoch file as last written. */
+  /** The content of the leader epoch file as last written. */
   writtenEpochs = ""
-  /** Files whose length changed and was not yet synced. */
+  /** The files whose length has changed and is not synced yet. */
   readonly unsynced = new Set<SegmentFile>()
-  /** Files were renamed or removed, and the directory was not yet synced. */
+  /** Whether files were renamed or removed since the directory was last synced. */
   namesUnsynced = false
-  /** The directory was synced since the start: what a killed process had put there may have had no durable name. */
+  /**
+   * Whether the directory has been synced since startup. A killed process may have left files whose names are not
+   * durable.
+   */
   namesRecovered = false
-  /** The newer snapshot of producers was synced since the start: a killed process may have left it in the page cache. */
+  /**
+   * Whether the newer producer snapshot has been synced since startup. A killed process may have left it only in the
+   * page cache.
+   */
   snapshotRecovered = false
-  /** Swaps of the cleaner that have taken place in memory and not in all names; oldest first. */
+  /** The cleaner's swaps that have taken effect in memory but whose renames are incomplete, oldest first. */
   readonly unfinished: Array<Swap> = []
-  /** Why the cleaner must leave this partition alone until the next start. */
+  /** The reason why the cleaner must skip this partition until the next startup. */
   notCleanable: string | undefined
-  /** The log has ended here. The names of its files may be those of a later log of the same partition: none is touched any more. */
+  /**
+   * Whether the log was removed from this node. Its file names may now belong to a later log of the same partition, so
+   * no file may be touched.
+   */
   isAbandoned = false
-  /** The log start moved but the WAL had no room to note it; `noteLogStart` is tried again by retention. */
+  /** Whether the log start has moved but the WAL had no space to record it. Retention retries `noteLogStart`. */
   isStartUnnoted = false
-  /** End of the last file that `removeBelow` has removed. */
+  /** The end offset of the last file that `removeBelow` removed. */
   removedBelow = 0
-  /** The start could not read the files, so it could not cut them where the WAL says. The WAL must keep that for the next start. */
+  /**
+   * Whether recovery could not read the files, and so could not truncate them as the WAL requires. The WAL must keep
+   * that record for the next startup.
+   */
   owesCut = false
-  /** Cut in memory, not yet on disk. */
+  /** The truncations that have taken effect in memory but not on disk. */
   #cuts: Array<{ readonly file: SegmentFile; readonly removed: boolean }> = []
 
   readonly #deleteDelayMs: () => number
 
-  /** `deleteDelayMs`: `file.delete.delay.ms`, read at each removal. */
+  /** `deleteDelayMs` returns `file.delete.delay.ms`, and is read on each removal. */
   constructor(context: StoreContext, directory: string, deleteDelayMs: () => number) {
     this.context = context
     this.directory = directory
     this.#deleteDelayMs = deleteDelayMs
   }
 
-  /** First offset behind the files; -1 when there are none. */
+  /** The exclusive end offset of the files, or -1 if there are none. */
   get endOffset(): number {
     return this.files.length === 0 ? -1 : this.files.at(-1)!.endOffset
   }
@@ -74,12 +86,12 @@ export class Segments {
     return this.owesCut || this.#cuts.length > 0 || this.unsynced.size > 0 || this.namesUnsynced
   }
 
-  /** Files on the disk still hold what was cut. */
+  /** Whether files on disk still hold truncated data. */
   get hasUnappliedCuts(): boolean {
     return this.#cuts.length > 0
   }
 
-  /** The file that holds `offset`, which must lie between first and end offset. */
+  /** Returns the file that holds `offset`, which must be between the first offset and the end offset. */
   find(offset: number): SegmentFile {
     let low = 0
     let high = this.files.length
@@ -88,7 +100,7 @@ export class Segments {
       if (this.files[middle]!.endOffset <= offset) low = middle + 1
       else high = middle
     }
-    assert(low < this.files.length, "an offset below the end of the files must lie in one of them")
+    assert(low < this.files.length, "an offset below the end of the files must be in one of them")
     return this.files[low]!
   }
 
@@ -97,7 +109,7 @@ export class Segments {
     else this.files.push(file)
   }
 
-  /** The directory goes as a whole. */
+  /** Forgets all files, because the whole directory is being removed. */
   abandon(): void {
     const files = [...this.files, ...this.#cuts.map(({ file }) => file)]
     for (const file of files) for (const path of file.paths) this.context.handles.close(path)
@@ -109,22 +121,22 @@ export class Segments {
     this.directoryExists = false
   }
 
-  /** Base of the batch in which `offset` lies. Throws `StorageError`. */
+  /** Returns the base offset of the batch that contains `offset`. Throws `StorageError`. */
   batchStart(offset: number): number {
     if (offset >= this.endOffset) return this.endOffset < 0 ? offset : this.endOffset
     if (offset < this.firstOffset) return this.firstOffset
     return this.find(offset).locate(offset).baseOffset
   }
 
-  /** `file` takes the place of `old`, which are neighbours. */
+  /** Replaces the adjacent files `old` with `file`. */
   replace(old: ReadonlyArray<SegmentFile>, file: SegmentFile): void {
     const at = this.files.indexOf(old[0]!)
-    assert(at >= 0 && this.files[at + old.length - 1] === old.at(-1), "only neighbours in the log are replaced")
+    assert(at >= 0 && this.files[at + old.length - 1] === old.at(-1), "only adjacent files can be replaced")
     this.files = [...this.files.slice(0, at), file, ...this.files.slice(at + old.length)]
     for (const one of old) this.unsynced.delete(one)
   }
 
-  /** Removes the file of a swap that did not take place. While it is there, nothing here may be cleaned. */
+  /** Removes the file of an abandoned swap. If that fails, the log must not be compacted while the file exists. */
   removeOrKeepFromCleaning(path: string): void {
     try {
       this.context.disk.remove(path)
@@ -133,12 +145,12 @@ export class Segments {
       if (!(error instanceof DiskError)) throw error
       this.notCleanable = error.message
       this.context.report(
-        `The log in ${this.directory} is not compacted any more until the next start. ${error.message}`
+        `Compaction of ${this.directory} is disabled until the next start. ${error.message}`
       )
     }
   }
 
-  /** Cuts at `offset`, the base of a batch. Throws `StorageError`. */
+  /** Truncates at `offset`, which must be the base offset of a batch. Throws `StorageError`. */
   truncateTo(offset: number): void {
     if (offset >= this.endOffset) return
     const kept = this.files.filter((file) => file.baseOffset < offset)
@@ -157,7 +169,7 @@ export class Segments {
     this.files = kept
   }
 
-  /** Forgets the files that lie wholly below `offset`. */
+  /** Removes the files that are entirely below `offset`. */
   removeBelow(offset: number): void {
     if (this.files.length === 0 || this.files[0]!.endOffset > offset) return
     for (const file of this.files) {
@@ -169,9 +181,12 @@ export class Segments {
     this.files = this.files.filter((file) => file.endOffset > offset)
   }
 
-  /** Does on disk what was cut in memory. Only when the cut's note in the WAL is durable. Throws `DiskError`, `StorageError`. */
+  /**
+   * Applies the pending truncations on disk. Call it only when their WAL records are durable. Throws `DiskError` or
+   * `StorageError`.
+   */
   applyCuts(): void {
-    if (this.owesCut) throw new StorageError({ path: this.directory, reason: "the start could not read these files" })
+    if (this.owesCut) throw new StorageError({ path: this.directory, reason: "these files could not be read at startup" })
     const { disk, handles } = this.context
     for (const { file, removed } of this.#cuts) {
       if (!removed) {
@@ -182,7 +197,7 @@ export class Segments {
       }
       this.unsynced.delete(file)
       for (const path of file.paths) {
-        // A new file of this name may come at once; the old one must be out of its way.
+        // Rename the old file, because a new file with this name may be created immediately.
         handles.close(path)
         if (!disk.exists(path)) continue
         disk.rename(path, path + DELETED_SUFFIX)
@@ -193,7 +208,7 @@ export class Segments {
     this.#cuts = []
   }
 
-  /** `applyCuts`, synced on the caller's thread: only at the stop. Throws `DiskError`. */
+  /** Runs `applyCuts` and syncs on the calling thread, at shutdown. Throws `DiskError`. */
   applyCutsNow(): void {
     if (!this.hasCuts) return
     this.applyCuts()
@@ -203,12 +218,12 @@ export class Segments {
     this.namesUnsynced = false
   }
 
-  /** A file that is no part of the log any more. */
+  /** Schedules the deletion of a file that is no longer part of the log. */
   removeLater(path: string): void {
     this.context.removals.later(path, this.#deleteDelayMs(), this)
   }
 
-  /** Readers in flight keep what they have begun to read. */
+  /** Schedules a file's deletion once its current readers are done. */
   #remove(file: SegmentFile): void {
     file.isRemoved = true
     file.whenUnread(() => {

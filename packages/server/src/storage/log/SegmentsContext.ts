@@ -1,6 +1,6 @@
 /**
- * What all partitions of a node share below `PartitionStore`: the WAL, the disk, open files, buffers, and the settler's
- * list of who has frames in which WAL segment. One object a node, made by `PartitionStores`.
+ * The storage context that all partitions of a node share: the WAL, the disk, open files, buffers, and the flusher's
+ * list of which partitions have records in which WAL segment. `PartitionStores` creates one per node.
  */
 
 import { DROPPED_FRAME_BYTES, writeDroppedFrame } from "@chronik-effect/core/log/LogFrames.ts"
@@ -16,11 +16,14 @@ import type { SegmentFileBuffers } from "./SegmentFileBuffers.ts"
 import type { SegmentFileHandles } from "./SegmentFileHandles.ts"
 import type { SegmentFileIndexes } from "./SegmentFileIndexes.ts"
 
-/** Data of one partition cannot be read or written; other partitions are not concerned. */
+/** One partition's data cannot be read or written. Other partitions are not affected. */
 export class StorageError extends Data.TaggedError("StorageError")<{
   readonly path: string
   readonly reason: string
-  /** Stored bytes are missing, unreadable or wrong. Not set for what may pass, such as a lack of descriptors. */
+  /**
+   * Whether stored bytes are missing, unreadable or wrong. Not set for temporary errors, such as running out of
+   * descriptors.
+   */
   readonly isDamage?: boolean
 }> {
   override get message() {
@@ -30,26 +33,32 @@ export class StorageError extends Data.TaggedError("StorageError")<{
 
 export interface StoreContext {
   readonly wal: Wal["Service"]
-  /** Segments of the WAL below this address are settled already, or will soon be gone. */
+  /** The address below which WAL segments are already flushed or about to be recycled. */
   settlingBelow: number
-  /** From this size on a batch goes straight into its partition's file (`PlacedBatches`). */
+  /** The size from which a batch is written directly to its partition's file (`PlacedBatches`). */
   readonly placedBytesMin: number
-  /** Bytes that were, since the start. */
+  /** The bytes written directly since startup. */
   placedBytes: number
-  /** A large batch was, just now. */
+  /** Called after a direct write. */
   onPlaced: (store: PartitionStore) => void
-  /** A large batch could not, for all that lies before it in the WAL. The settler listens. */
+  /**
+   * Called when a direct write was not possible because too much unflushed data precedes it in the WAL. The flusher
+   * sets this.
+   */
   onBacklog: (store: PartitionStore) => void
   readonly disk: Disk["Service"]
   readonly dataDirectory: string
-  /** Other nodes rely on where the logs here begin and end. */
+  /** Whether this node is in a cluster, where other nodes rely on its log start and end offsets. */
   readonly hasPeers: boolean
   /**
-   * With peers, until the sweep: the metadata may still list a topic whose files were deleted with it. So a failure takes effect at
-   * once, but is announced only afterwards.
+   * Whether this cluster node has not run the sweep yet. Until then, the metadata may still list a topic whose files
+   * were deleted with it, so a failure takes effect immediately but is reported only after the sweep.
    */
   isStarting: boolean
-  /** By stream: the files of a failed replica that was removed by the metadata entry that ends at `at`. */
+  /**
+   * The kept files of failed replicas, by log id. `at` is the end offset of the metadata entry that removed the
+   * replica.
+   */
   readonly keptLogs: Map<number, { readonly path: string; readonly at: number }>
   /** `<data directory>/topics`. */
   readonly directory: string
@@ -58,36 +67,48 @@ export interface StoreContext {
   readonly nowMillis: () => number
   readonly decompress: Decompressor
   readonly indexes: SegmentFileIndexes
-  /** Bytes that went from the WAL into files since the start, of all partitions: how recent a file's bytes are. */
+  /**
+   * The bytes flushed from the WAL to files since startup, across all partitions. Used to tell how recent a file's
+   * bytes are.
+   */
   settledBytes: number
-  /** Data that was settled longer ago than this is read through the thread pool. */
+  /** Data is read through the thread pool once this many bytes have been flushed after it. */
   readonly warmBytes: number
-  /** Until then even recent data is read through the thread pool: the page cache has been found not to hold it. */
+  /**
+   * Until this time, even recent data is read through the thread pool, because it turned out not to be in the page
+   * cache.
+   */
   poolUntilMicros: number
   readonly touched: (segment: number, store: PartitionStore) => void
-  /** The first batch since all of that partition was in files. */
+  /** Called when a fully flushed partition gets its first batch in the WAL. */
   readonly beganInWal: (store: PartitionStore) => void
-  /** Records of that stream are no part of its log any more: they must leave the WAL too (`settling/Eraser`). */
+  /** Called when records were deleted from a log. They must be erased from the WAL too (`settling/Eraser`). */
   readonly dropped: (stream: number) => void
-  /** A stream that something was dropped of since the WAL was last rid of it, and a signal for each time. */
+  /** The id of a log with deleted records that the WAL may still hold. `drops` is signaled on each deletion. */
   droppedStream: number | undefined
   readonly drops: Queue.Queue<void>
-  /** A frame that is no batch was reserved: its segment goes only after a checkpoint that covers it. */
+  /** Called when a control record is reserved. Its WAL segment may be recycled only after a checkpoint covers it. */
   readonly controlWritten: (address: number) => void
-  /** Files and directories that are to be removed in the background. */
+  /** The files and directories to remove in the background. */
   readonly removals: Removals
-  /** Partitions that the cleaner has to look at: the log has grown, or a setting has changed. It takes out what is clean. */
+  /**
+   * The partitions that the cleaner must check, because the log has grown or a setting has changed. The cleaner removes
+   * those that are clean.
+   */
   readonly uncleaned: Set<PartitionStore>
   /** Shared by the producer states of all partitions. */
   readonly producerBudget: ProducerBudget
-  /** For names that must not come twice in the life of the process. */
+  /** Returns a number that is unique within this process, for file names. */
   readonly nextNumber: () => number
-  /** Something is wrong with data on disk that concerns one partition: goes into the log as an error. */
+  /** Logs an error about one partition's data on disk. */
   readonly report: (sentence: string) => void
   readonly warn: (sentence: string) => void
 }
 
-/** The log of a stream has ended here by the metadata entry that ends at `at`. False: no room, wait and try again. */
+/**
+ * Records that a log was removed from this node by the metadata entry that ends at `at`. Returns false if there is no
+ * space; wait and retry.
+ */
 export const noteDropped = (context: StoreContext, stream: number, at: number): boolean => {
   const { wal } = context
   const address = wal.reserve(FrameKind.Hosted, stream, DROPPED_FRAME_BYTES, 0)

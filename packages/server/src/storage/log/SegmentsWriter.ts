@@ -1,9 +1,10 @@
 /**
- * Appends batches of one partition to its segment files, for one settle.
+ * Appends the batches of one partition to its segment files, for one flush.
  *
- * What it writes lies beyond the files' `size` and is invisible until `confirm`, which the settler calls after `unsynced`
- * was synced; `discard` leaves the log as it was. Bytes are gathered into one large write. A new file begins where a new
- * segment of the log does (`PartitionStore.rolls`), which its caller has worked out up to the last batch.
+ * The data is written beyond each file's `size` and stays invisible until `confirm`, which the flusher calls after
+ * syncing `unsynced`. `discard` leaves the log unchanged. Bytes are gathered into one large write. A new file starts
+ * wherever a new log segment starts (`PartitionStore.rolls`); the caller must have computed the rolls up to the last
+ * batch.
  */
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -12,11 +13,11 @@ import { removeStrays } from "./FileRecovery.ts"
 import { SegmentFile, segmentName } from "./SegmentFile.ts"
 import type { Segments } from "./Segments.ts"
 
-/** What a file will be when confirmed. */
+/** The state that a file will have once it is confirmed. */
 interface Pending {
   readonly file: SegmentFile
   readonly created: boolean
-  /** Bytes written or gathered. */
+  /** The bytes written or gathered. */
   size: number
   endOffset: number
   largest: number
@@ -28,16 +29,16 @@ export class SegmentsWriter {
   readonly #segments: Segments
   readonly #settings: TopicSettings
   readonly #beginsAt: (offset: number) => boolean
-  /** Gathers until it is full; owned by the settler, shared by all writers one after the other. */
+  /** The gather buffer. It belongs to the flusher, and the writers use it one after another. */
   readonly #gather: Uint8Array
   #gathered = 0
   readonly #pending: Array<Pending> = []
-  /** Bytes added. */
+  /** The bytes added so far. */
   bytes = 0
-  /** The partition's directory was made: its parent must be synced. */
+  /** Whether the partition's directory was created, so that its parent must be synced. */
   directoryMade = false
 
-  /** `beginsAt`: whether a segment of the log begins with the batch at that offset. */
+  /** `beginsAt` returns whether a log segment starts with the batch at the given offset. */
   constructor(segments: Segments, settings: TopicSettings, beginsAt: (offset: number) => boolean, gather: Uint8Array) {
     this.#segments = segments
     this.#settings = settings
@@ -45,7 +46,7 @@ export class SegmentsWriter {
     this.#gather = gather
   }
 
-  /** Files to sync before `confirm`. */
+  /** The files to sync before `confirm`. */
   get files(): ReadonlyArray<SegmentFile> {
     return this.#pending.map((pending) => pending.file)
   }
@@ -53,13 +54,13 @@ export class SegmentsWriter {
     return this.#pending.some((pending) => pending.created)
   }
 
-  /** Where the last batch ends. */
+  /** The file and position at which the last batch ends. */
   get end(): { readonly file: SegmentFile; readonly position: number } {
     const { file, size } = this.#pending.at(-1)!
     return { file, position: size }
   }
 
-  /** Adds the batch `bytes[pos, pos + size)`. Returns whether it wrote to a file (a good moment to yield). */
+  /** Adds the batch `bytes[pos, pos + size)`. Returns whether it wrote to a file, which is a good moment to yield. */
   add(bytes: Uint8Array, pos: number, size: number): boolean {
     const timestamp = RecordBatch.maxTimestamp(bytes, pos)
     if (this.#pending.length === 0 && !this.#segments.namesRecovered) {
@@ -89,14 +90,17 @@ export class SegmentsWriter {
     return wrote
   }
 
-  /** Whether a batch of `size` bytes fits behind what was gathered; a larger one than all room is written by itself. */
+  /**
+   * Returns whether a batch of `size` bytes can be added without writing the gathered bytes first. A batch larger than
+   * the buffer is written on its own.
+   */
   hasRoom(size: number): boolean {
     return this.#gathered === 0 || this.#gathered + size <= this.#gather.length
   }
 
   /**
-   * Takes what was gathered: the write of it in the thread pool, to be started at once, or undefined when there is nothing.
-   * Until `done` nothing may be added, and the gathered bytes are the disk's.
+   * Returns a function that writes the gathered bytes in the thread pool, or undefined if there are none. Call it
+   * immediately. Until `done`, nothing may be added, and the disk owns the gathered bytes.
    */
   takeGathered(): ((done: (error: DiskError | undefined) => void) => void) | undefined {
     const pending = this.#pending.at(-1)
@@ -114,7 +118,7 @@ export class SegmentsWriter {
       })
   }
 
-  /** Writes what was gathered. */
+  /** Writes the gathered bytes. */
   flush(): boolean {
     const pending = this.#pending.at(-1)
     if (pending === undefined || this.#gathered === 0) return false
@@ -124,8 +128,8 @@ export class SegmentsWriter {
   }
 
   /**
-   * Everything written is part of the log from now on: it is durable, or the WAL sees to that. Indexes may be saved later, with
-   * those of the batches that follow.
+   * Makes everything written part of the log. The data must be durable, or the WAL must be about to sync it. The
+   * indexes may be saved later, with the entries of subsequent batches.
    */
   confirm(savesIndexes = true): void {
     const { context } = this.#segments
@@ -135,7 +139,7 @@ export class SegmentsWriter {
       if (savesIndexes) file.saveIndexes()
       else file.indexesBehind = true
       file.isBeingWritten = false
-      // Bytes that came from the ring or were checked on their way are right in the page cache.
+      // These bytes came from the ring or were verified while being copied, so they are valid in the page cache.
       file.verified(file.size, pending.size)
       file.size = pending.size
       file.endOffset = pending.endOffset
@@ -146,7 +150,7 @@ export class SegmentsWriter {
     }
   }
 
-  /** Nothing of it counts. What lies on disk beyond the log is cut. */
+  /** Discards everything written, and truncates the files back to the end of the log. */
   discard(): void {
     const { handles, disk } = this.#segments.context
     for (const { file, created, bytesSinceIndexBefore } of this.#pending) {
@@ -214,11 +218,11 @@ export class SegmentsWriter {
   }
 
   #mustRoll(pending: Pending, baseOffset: number): boolean {
-    // After lost data: the file's own batches stay adjacent, and the gap stays one.
+    // After data loss, start a new file, so that each file's batches stay contiguous and the gap stays visible.
     return baseOffset !== pending.endOffset || (pending.size > 0 && this.#beginsAt(baseOffset))
   }
 
-  /** The file takes no more: its last time index entry names its largest timestamp, as in Kafka. */
+  /** Finishes a file. As in Kafka, its last time index entry holds its largest timestamp. */
   #finish(pending: Pending): void {
     pending.file.timeIndex().maybeAppend(pending.largest, pending.largestOffset)
   }

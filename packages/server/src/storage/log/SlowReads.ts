@@ -1,9 +1,15 @@
-/** Recent data is read on the event loop, since it is probably in the page cache. Where it was not, all reads go to the pool for a while. */
+/**
+ * Detects slow reads. Recent data is read on the event loop, because it is probably in the page cache. If it turns out
+ * not to be, all reads use the thread pool for a while.
+ */
 import type { StoreContext } from "./SegmentsContext.ts"
 
-/** A read that takes longer went to the disk, or the process had no processor meanwhile. */
+/** A read that takes longer than this went to the disk, or the process got no CPU time meanwhile. */
 const SLOW_MICROS = 4_000
-/** The loop spends at most one part in so many on finding out that reads are still slow. */
+/**
+ * Reads use the pool for this multiple of the slow read's duration, which limits the share of event-loop time spent
+ * finding that reads are still slow.
+ */
 const POOL_TIMES = 20
 const POOL_AFTER_ERROR_MICROS = 10_000_000
 
@@ -12,7 +18,10 @@ export const readTook = (context: StoreContext, startedMicros: number): void => 
   if (now - startedMicros > SLOW_MICROS) context.poolUntilMicros = now + POOL_TIMES * (now - startedMicros)
 }
 
-/** Too late for an error in the answer: who asks again is read for before he is answered. */
+/**
+ * Handles a read error that occurred too late to put into the response. For a while, data is read before the response
+ * starts, so that a retry can get the error.
+ */
 export const readWentWrong = (context: StoreContext): void => {
   context.poolUntilMicros = context.disk.nowMicros() + POOL_AFTER_ERROR_MICROS
 }

@@ -1,8 +1,9 @@
 /**
- * `<offset>.start`, an empty file in a partition's directory: the files below this offset were removed on purpose.
+ * The start marker is an empty file, `<offset>.start`, in a partition's directory. It shows that the files below this
+ * offset were removed on purpose.
  *
- * The WAL normally records the log start before any file is removed. A full WAL cannot, and it only gets room again when files are
- * removed. An empty file needs no data block. It stays until the next marker replaces it.
+ * The WAL normally records the log start before any file is removed. A full WAL cannot do that, and it only regains
+ * space when files are removed. An empty file needs no data block. The marker stays until the next one replaces it.
  */
 import { DiskError } from "../../io/Disk.ts"
 import type { Segments } from "./Segments.ts"
@@ -11,11 +12,14 @@ const SUFFIX = ".start"
 
 const offsetOf = (name: string): number => (name.endsWith(SUFFIX) ? Number(name.slice(0, -SUFFIX.length)) || 0 : 0)
 
-/** 0 if the names of a directory include no marker. */
+/** Returns the marked log start among a directory's names, or 0 if there is no marker. */
 export const markedStart = (names: ReadonlyArray<string>): number =>
   names.reduce((start, name) => Math.max(start, offsetOf(name)), 0)
 
-/** Returns whether it did: the caller then syncs the directory. A failure must not keep a full disk from being freed. */
+/**
+ * Writes the marker and returns whether it did, in which case the caller syncs the directory. A failure is only logged,
+ * because it must not prevent freeing a full disk.
+ */
 export const markStart = ({ context, directory, isAbandoned }: Segments, offset: number): boolean => {
   const { disk } = context
   if (isAbandoned) return false
@@ -29,7 +33,7 @@ export const markStart = ({ context, directory, isAbandoned }: Segments, offset:
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     context.warn(
-      `Cannot record the log start in ${directory}. A crash before the disk has room again makes the replica look damaged. ${error.message}`
+      `Cannot record the log start in ${directory}. If the node crashes before disk space is available again, ` + `the replica will look damaged. ${error.message}`
     )
     return false
   }
