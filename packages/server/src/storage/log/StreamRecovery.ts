@@ -1,9 +1,9 @@
 /**
- * What the checkpoint and the WAL say about each partition at start. No file of a partition is looked at.
+ * Collects what the checkpoint and the WAL say about each partition at startup. It does not read any partition's files.
  *
- * `collectLogs` walks the WAL's frames once, in order, and keeps per stream where its batches lie; truncations and log starts
- * take effect as they come. A batch below the log's end with no truncation before it was carried forward by the settler:
- * it counts at its offset, whatever the order of addresses.
+ * `collectLogs` reads the WAL records once, in order, and tracks where each log's batches are. Truncations and log
+ * starts take effect as they are read. A batch below the log end that no truncation precedes was relocated by the
+ * flusher, and belongs at its offset regardless of its address.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
@@ -28,45 +28,48 @@ export interface RecoveredBatch {
   readonly address: number
   readonly length: number
   readonly maxTimestamp: number
-  /** Copy of the header of a batch with a producer id; of a control batch all of it. */
+  /** A copy of the header if the batch has a producer id. For a control batch, a copy of the whole batch. */
   readonly header: Uint8Array | undefined
-  /** It is in a file, and the frame at `address` only says so. */
+  /** Set if the batch was written directly to a file. The WAL record at `address` then only points to it. */
   readonly written?: PlacedWrite
 }
 
 export type PlacedBatch = RecoveredBatch & { readonly written: PlacedWrite }
 
-/** One stream of the WAL, and its entry in the checkpoint. */
+/** The recovered state of one log, from the WAL and from its checkpoint entry. */
 export class RecoveredStream {
   batches: Array<RecoveredBatch> = []
-  /** Those that were put straight into files, in the order in which they were. */
+  /** The directly written batches, in write order. */
   placed: Array<PlacedBatch> = []
-  /** With producer ids and below the log start. */
+  /** The batches with producer ids that are below the log start. */
   belowStart: ReadonlyArray<RecoveredBatch> = []
-  /** With producer ids, in files, and in a snapshot only if there is one. */
+  /** The batches with producer ids that are in files. Their producer state is saved only if a snapshot exists. */
   inFiles: ReadonlyArray<RecoveredBatch> = []
-  /** Of the first frame that speaks of a batch in a file; -1: there is none. */
+  /** The address of the first WAL record for a direct write, or -1 if there is none. */
   placedAddress = -1
   logStartOffset = 0
   highWatermark = 0
   epochs = new LeaderEpochs()
-  /** Files hold nothing at or beyond it that the WAL does not hold too. */
+  /** At or above this offset, the files hold nothing valid that is not also in the WAL. */
   filesEndMax = Number.MAX_SAFE_INTEGER
   settledOffset = 0
   cleanedOffset = 0
   deleteHorizonMillis = Number.POSITIVE_INFINITY
   promised = 0
-  /** The metadata offset at which the log began here or, `dropped`, ended. */
+  /** The metadata offset at which the log was created on this node or, if `dropped`, removed. */
   hostedAt = 0
   dropped = false
   hasProducers = false
-  /** Base offset of the oldest batch that has a frame in the WAL. */
+  /** The base offset of the oldest batch that has a WAL record. */
   firstFrameOffset = Number.POSITIVE_INFINITY
   clean: CleanPartition | undefined
   #endOffset = 0
   #sorted = true
 
-  /** Where the batches in the WAL end that are below the log start; 0 where files are known to reach beyond that. */
+  /**
+   * The end offset of the WAL's batches below the log start, or 0 if the files are known to extend beyond the log
+   * start.
+   */
   get deletedEnd(): number {
     return this.settledOffset > this.logStartOffset ? 0 : Math.min(this.#endOffset, this.logStartOffset)
   }
@@ -82,11 +85,15 @@ export class RecoveredStream {
   #place(batch: PlacedBatch): void {
     if (this.placedAddress < 0) this.placedAddress = batch.address
     this.placed.push(batch)
-    // What follows it in the files was written later: a newer frame, a batch or the checkpoint says how much of it counts.
+    // Anything after this batch in the files was written later. A newer WAL record or the checkpoint says how much of
+    // that is valid.
     this.filesEndMax = batch.endOffset
   }
 
-  /** A cut that the checkpoint knows of: what it says of files is newer, and they may have been compacted since. */
+  /**
+   * Applies a truncation from before the checkpoint. The checkpoint's file state is newer and stays, because the files
+   * may have been compacted since.
+   */
   cutFrames(offset: number): void {
     this.batches = this.batches.filter((batch) => batch.baseOffset < offset)
     this.placed = this.placed.filter((batch) => batch.baseOffset < offset)
@@ -94,14 +101,17 @@ export class RecoveredStream {
     this.#endOffset = Math.min(this.#endOffset, offset)
   }
 
-  /** A cut after the checkpoint: files count below it only. */
+  /** Applies a truncation from after the checkpoint. The files are valid only below `offset`. */
   truncateTo(offset: number): void {
     this.cutFrames(offset)
     this.settledOffset = Math.min(this.settledOffset, offset)
     this.cleanedOffset = Math.min(this.cleanedOffset, offset)
   }
 
-  /** The files do not hold what `torn` and later frames say. Small batches that were written with it are still in the WAL. */
+  /**
+   * Drops `torn` and all later direct writes, which the files do not hold. Small batches that were written along with
+   * it are still in the WAL.
+   */
   cutPlaced(torn: PlacedBatch): void {
     this.placed = this.placed.slice(0, this.placed.indexOf(torn))
     let end = torn.baseOffset
@@ -109,7 +119,7 @@ export class RecoveredStream {
     this.truncateTo(end)
   }
 
-  /** All that is left of them counts, and with each everything before it. */
+  /** Marks the remaining direct writes, and every batch before them, as being in files. */
   placedAreSettled(): void {
     const end = this.placed.at(-1)?.endOffset ?? -1
     if (end < 0) return
@@ -119,19 +129,22 @@ export class RecoveredStream {
     this.batches = this.batches.filter((batch) => batch.endOffset > end)
   }
 
-  /** In offset order, each once (its newest copy), without what lies below the log start or surely in files. */
+  /**
+   * Sorts the batches by offset, keeps only the newest copy of each, and drops those that are below the log start or
+   * known to be in files.
+   */
   finish(): void {
     if (!this.#sorted) {
       const newest = new Map<number, RecoveredBatch>()
       for (const batch of this.batches) newest.set(batch.baseOffset, batch)
       this.batches = [...newest.values()].sort((a, b) => a.baseOffset - b.baseOffset)
     }
-    // Their records are gone; what their producers wrote last is still to be known.
+    // Deleted batches are still needed to recover their producers' state.
     const numbered = [...this.batches, ...this.placed]
       .filter(({ header }) => header !== undefined)
       .sort((a, b) => a.baseOffset - b.baseOffset)
     this.belowStart = numbered.filter(({ endOffset }) => endOffset <= this.logStartOffset)
-    // Copies carried forward stay in the WAL after they were settled together with what followed them.
+    // A relocated copy stays in the WAL even after it has been flushed along with the batches that followed it.
     const first = Math.max(this.logStartOffset, this.settledOffset)
     this.inFiles = numbered.filter(({ endOffset }) => endOffset > this.logStartOffset && endOffset <= first)
     this.batches = this.batches.filter((batch) => batch.endOffset > first)
@@ -142,11 +155,11 @@ export class RecoveredStream {
 
 export interface RecoveredLogs {
   readonly streams: Map<number, RecoveredStream>
-  /** Address of the oldest frame that is no batch and in no checkpoint; Infinity if there is none. */
+  /** The address of the oldest control record that no checkpoint covers, or Infinity if there is none. */
   readonly uncoveredAddress: number
 }
 
-/** Reads the checkpoint's and the WAL's word on all streams. */
+/** Reads the state of all logs from the checkpoint and the WAL. */
 export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent | undefined): RecoveredLogs => {
   const streams = new Map<number, RecoveredStream>()
   const entries = new Map(checkpoint?.partitions.map((entry) => [entry.stream, entry]))
@@ -164,7 +177,7 @@ export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent |
       streams.set(stream, recovered)
     }
     const fresh = address >= checkpointAddress
-    // A checkpoint may know of a drop whose note has found no room.
+    // A checkpoint may contain a drop for which the WAL had no space.
     if (!fresh && entries.get(stream)?.dropped) return
     if (kind === FrameKind.Batch) {
       const epoch = recovered.epochs.latestEpoch
@@ -174,7 +187,7 @@ export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent |
       const written = { ...readPlacedFrame(payload, at), isProven: wal.recovered.isProven(address) }
       visitBatch(recovered, address, payload, at + PLACED_HEADER_AT, 0, fresh, written)
     } else if (kind === FrameKind.Hosted) {
-      // The checkpoint speaks of what came after the drop; the frames read until here belong to the log that went.
+      // The checkpoint describes the state after the drop. The WAL records read so far belong to the dropped log.
       const entry = !fresh && isDroppedFrame(payload, at, length) ? entries.get(stream) : undefined
       streams.set(stream, entry === undefined ? visitHosted(recovered, payload, at, length) : fromCheckpoint(entry))
     } else visitControl(recovered, kind, payload, at, length, fresh)
@@ -187,10 +200,10 @@ export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent |
   return { streams, uncoveredAddress }
 }
 
-/** A log begins or ends here: of what was before only the promise counts. */
+/** Handles a record that creates or drops a log. Only the promised epoch is kept from the earlier state. */
 const visitHosted = (before: RecoveredStream, payload: Uint8Array, at: number, length: number): RecoveredStream => {
   const hostedAt = readOffsetFrame(payload, at)
-  // A checkpoint that was taken after it knows what followed.
+  // A checkpoint taken after this record already contains the later state.
   if (hostedAt < before.hostedAt || (hostedAt === before.hostedAt && !isDroppedFrame(payload, at, length)))
     return before
   const after = new RecoveredStream()
@@ -226,7 +239,7 @@ const visitBatch = (
   written?: PlacedWrite
 ): void => {
   const isWhole = written !== undefined || RecordBatch.sizeInBytes(payload, at) === length
-  assert(isWhole, "a batch frame of the WAL must hold exactly one batch")
+  assert(isWhole, "a batch record in the WAL must hold exactly one batch")
   const baseOffset = RecordBatch.baseOffset(payload, at)
   if (fresh) {
     const epoch = RecordBatch.partitionLeaderEpoch(payload, at)
@@ -243,7 +256,7 @@ const visitBatch = (
   })
 }
 
-/** What the state of producers needs of a batch: its header, and what a marker says. */
+/** Returns how many bytes of a batch the producer state needs: the header, or all of a transaction marker. */
 const bytesToKnow = (payload: Uint8Array, at: number): number =>
   RecordBatch.isControl(payload, at) ? RecordBatch.sizeInBytes(payload, at) : RecordBatch.HEADER_BYTES
 

@@ -1,12 +1,13 @@
 /**
- * What was deleted must leave the disk, also from a write-ahead log that nobody fills: records below a log start, those of
- * deleted topics, and those that compaction has superseded still lie in WAL segments, open or recycled.
+ * The eraser makes sure that deleted records leave the disk even if the write-ahead log is idle. Records below a log
+ * start, records of deleted topics, and records superseded by compaction are still present in open or recycled WAL
+ * segments.
  *
- * An hour after something was dropped the open segment ends, is settled like any other, and what recycled segments hold of
- * old blocks is overwritten with zeroes. One wait for the whole node, and none while nothing is dropped. A start does the
- * same for what was dropped before it: by then all older segments have ended.
+ * An hour after a deletion, the eraser closes the open segment, waits for it to be flushed, and overwrites the old
+ * blocks in recycled segments with zeros. There is one timer for the whole node, and none while nothing is deleted.
+ * Startup triggers the same for deletions in earlier runs, whose segments are all closed by then.
  *
- * Not here: the files of partitions, which are unlinked (`log/Removals`).
+ * Partition files are not erased here; `log/Removals` unlinks them.
  */
 import { OFFSET_FRAME_BYTES, writeOffsetFrame } from "@chronik-effect/core/log/LogFrames.ts"
 import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
@@ -16,7 +17,7 @@ import type { WalFailed } from "../wal/Wal.ts"
 
 export const ERASE_AFTER = "1 hour"
 
-/** `settled` completes when every segment that has ended is released. */
+/** Erases deleted records from the WAL. `settled` must complete when every sealed segment has been released. */
 export const eraseDropped = Effect.fnUntraced(function* (
   context: StoreContext,
   settled: Effect.Effect<void>
@@ -24,7 +25,7 @@ export const eraseDropped = Effect.fnUntraced(function* (
   const { wal } = context
   const stream = context.droppedStream
   context.droppedStream = undefined
-  // The log goes on in a segment that was clean before: between the blocks of one that was not, old bytes would stay.
+  // Erase first, so that the WAL continues in a clean segment. Otherwise old bytes would remain between its new blocks.
   yield* wal.erase
   if (stream !== undefined) yield* endSegment(context, stream)
   yield* settled
@@ -40,7 +41,10 @@ export const eraser = (context: StoreContext, settled: Effect.Effect<void>): Eff
     )
   )
 
-/** A frame that says nothing new begins the next segment; with it on disk the one before is sealed. */
+/**
+ * Closes the open segment by writing a no-op record into the next one. Once that record is durable, the previous
+ * segment is sealed.
+ */
 const endSegment = Effect.fnUntraced(function* (context: StoreContext, stream: number) {
   const { wal } = context
   const openSegment = () => wal.segments().at(-1)!
@@ -56,6 +60,6 @@ const endSegment = Effect.fnUntraced(function* (context: StoreContext, stream: n
   writeOffsetFrame(wal.chunkAt(address), wal.placeAt(address), 0)
   context.controlWritten(address)
   yield* wal.flushed
-  // Others were writing, or no segment was ready: an hour later again, unless it has filled by itself.
+  // Other writes were in flight, or no segment was ready. Retry in an hour, unless the segment has filled up by then.
   if (openSegment().sequence === sequence) context.dropped(stream)
 })

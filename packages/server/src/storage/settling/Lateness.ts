@@ -1,33 +1,37 @@
 /**
- * When a sealed segment is settled: as late as the log can afford, for what retention or a deletion takes first is never copied,
- * and a burst is written once while its producers wait for the disk.
+ * The flush policy decides when a sealed WAL segment is flushed: as late as the WAL can afford. Data that retention or
+ * a deletion removes first is then never copied, and a burst is written only once while its producers are waiting for
+ * the disk.
  *
- * A segment is due when nobody writes much, or when more of the log waits than may: in segments, in batches (each costs memory, and
- * time at a start after a crash), or beside what is left of a small disk.
+ * A segment is due when writes are quiet, or when the backlog exceeds a limit. The limits are on segments, on batches
+ * (each costs memory, and time in crash recovery), and on the backlog's size relative to free disk space.
  */
 import { Effect } from "effect"
 import type { Disk } from "../../io/Disk.ts"
 import type { Wal, WalSegment } from "../wal/Wal.ts"
 
-/** How long the log must have been quiet, and what may have been written meanwhile. */
+/** The WAL is quiet if at most `QUIET_BYTES` were written within this time. */
 const LOOK_AFTER = "200 millis"
 const QUIET_BYTES = 1 << 20
 /**
- * The index has 24 bytes for each, and a start after a crash looks at each. So many small ones are no more than a segment or two, which
- * the ring still holds in part: later each would have to be read from the disk by itself.
+ * Each batch costs 24 bytes in the index and is visited in crash recovery. This many small batches fill only a segment
+ * or two, part of which is still in the ring. Later, each would need its own disk read.
  */
 const BATCHES_MAX = 100_000
-/** Free bytes of the disk for each that waits: it will be there twice while it is copied. */
+/** The free disk space required per unflushed byte, which exists twice while it is being copied. */
 const FREE_SHARE = 4
 
 export class Lateness {
   readonly #wal: Wal["Service"]
   readonly #disk: Disk["Service"]
   readonly #directory: string
-  /** End of the log when its last quiet time began, or when it was last looked at. */
+  /** The WAL's end address when its last quiet period started, or when it was last checked. */
   #end: number
   #isQuiet = true
-  /** A released segment stays in the list until its file is recycled. */
+  /**
+   * The last flushed segment. It is tracked here because a released segment stays in the WAL's list until its file is
+   * recycled.
+   */
   #settled = -1
 
   constructor(wal: Wal["Service"], disk: Disk["Service"], directory: string) {
@@ -41,13 +45,19 @@ export class Lateness {
     this.#settled = sequence
   }
 
-  /** The next segment to be settled now; undefined when there is none, or it may wait. `all`: none may. */
+  /**
+   * Returns the next segment to flush now, or undefined if there is none or it can wait. With `all`, no segment may
+   * wait.
+   */
   oldestDue(all: boolean): WalSegment | undefined {
     const waiting = this.#waiting
     return waiting.length > 0 && (all || this.#isDue(waiting.length)) ? waiting[0] : undefined
   }
 
-  /** What is told, or the moment to see whether there is time for what waits. */
+  /**
+   * Waits for `told`. While segments are unflushed, it also wakes periodically to check whether the WAL has become
+   * quiet.
+   */
   news(told: Effect.Effect<void>): Effect.Effect<void> {
     return Effect.suspend(() =>
       this.#waiting.length === 0
@@ -64,13 +74,14 @@ export class Lateness {
 
   #look(): void {
     const end = this.#endAddress
-    // A log that stands still while somebody waits for it has a slow disk, which needs no more to do.
+    // A WAL that makes no progress while writes are pending is not quiet. It has a slow disk, which should not get more
+    // work.
     this.#isQuiet = end - this.#end <= QUIET_BYTES && this.#wal.stats().pendingBytes === 0
     this.#end = end
   }
 
   #isDue(waiting: number): boolean {
-    // What comes while a quiet log is being settled ends the quiet.
+    // New writes during a flush end the quiet period.
     if (this.#isQuiet && this.#endAddress - this.#end > this.#wal.segmentBytes / 4) this.#isQuiet = false
     return this.#isQuiet || waiting > this.#wal.segmentsLate || this.#batches > BATCHES_MAX || !this.#fits(waiting)
   }

@@ -1,6 +1,7 @@
 /**
- * The oldest batches that one partition has in the WAL, and their way into its files: written beyond the confirmed end, synced, and
- * only then taken out of the index. Which partition and when is the `Settler`'s to say.
+ * A portion is a run of one partition's oldest batches in the WAL. This module flushes it to the partition's files: the
+ * batches are written beyond the confirmed end, synced, and only then removed from the WAL index. `Settler` decides
+ * which partition is flushed and when.
  */
 import { Effect, Exit } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
@@ -13,7 +14,7 @@ import { SegmentsWriter } from "../log/SegmentsWriter.ts"
 import type { Wal } from "../wal/Wal.ts"
 import { applyDurableCuts, attempt, syncWritten } from "./SettlerSync.ts"
 
-/** What the event loop waits for at a time: bytes that are copied and written, and batches that are looked at. */
+/** The limits on bytes copied and batches visited before yielding to the event loop. */
 export const YIELD_BYTES = 512 * 1024
 const YIELD_BATCHES = 1_000
 
@@ -21,26 +22,26 @@ export interface PortionParts {
   readonly wal: Wal["Service"]
   readonly context: StoreContext
   readonly stats: { settledBytes: number }
-  /** Of the segment in hand: to be copied, and copied. */
+  /** The total and completed bytes to copy for the WAL segment being flushed. */
   bytes: number
   bytesDone: number
 }
 
-/** The first `count` batches of a partition's index, with what they weigh. */
+/** The first `count` batches in a partition's index, with their size. */
 export interface Portion {
   readonly store: PartitionStore
   readonly count: number
   readonly bytes: number
-  /** Bytes that lie in the segment itself: what carrying would cost. */
+  /** The bytes that are in this WAL segment itself, which is the cost of relocating them. */
   readonly ownBytes: number
-  /** Some of it was carried forward before. */
+  /** Whether some of the batches were relocated earlier. */
   readonly hasCarried: boolean
 }
 
 export const isIn = (sequence: number, segmentBytes: number, address: number): boolean =>
   Math.floor(address / segmentBytes) === sequence
 
-/** Everything of the partition up to its last batch in the segment; undefined when it has none there any more. */
+/** Returns the partition's batches up to its last batch in the WAL segment, or undefined if it has none left there. */
 export const portionOf = (store: PartitionStore, sequence: number, segmentBytes: number): Portion | undefined => {
   const { index } = store
   if (store.deleted) return undefined
@@ -60,20 +61,24 @@ export const portionOf = (store: PartitionStore, sequence: number, segmentBytes:
   return count === 0 ? undefined : { store, count, bytes, ownBytes, hasCarried: ownBytes < bytes }
 }
 
-/** A portion written to files and not yet confirmed. */
+/** A portion that is written to files but not yet confirmed. */
 interface Written {
   readonly portion: Portion
   readonly writer: SegmentsWriter
   readonly version: number
 }
 
-/** Everything that is committed below `endOffset`, wherever it lies; its copies stay in the WAL until their segments go. */
+/**
+ * Returns all committed batches below `endOffset`, in any WAL segment. Their WAL copies stay until those segments are
+ * recycled.
+ */
 export const committedPortion = (store: PartitionStore, endOffset: number): Portion | undefined => {
   const { index } = store
   const committed = Math.min(store.owner?.highWatermark() ?? store.logEndOffset, endOffset)
   let count = 0
   let bytes = 0
-  // A replica may know of more that is committed than its own disk has: after a crash nothing would say where the files end.
+  // A replica may know of commits that are not yet durable on its own disk. If it flushed those, nothing would say
+  // where the files end after a crash.
   const durable = store.context.wal.durableAddress()
   while (count < index.size && index.endOffsetOf(count) <= committed && index.address(count) < durable) {
     bytes += index.length(count++)
@@ -81,7 +86,7 @@ export const committedPortion = (store: PartitionStore, endOffset: number): Port
   return count === 0 || store.deleted ? undefined : { store, count, bytes, ownBytes: bytes, hasCarried: true }
 }
 
-/** False: the log has changed meanwhile, and nothing of it counts. */
+/** Flushes a portion. Returns false, with nothing flushed, if the log changed meanwhile. */
 export const settlePortion = Effect.fnUntraced(function* (
   parts: PortionParts,
   store: PartitionStore,
@@ -90,7 +95,8 @@ export const settlePortion = Effect.fnUntraced(function* (
   if (store.segments.hasCuts) yield* applyDurableCuts(parts.wal, store)
   yield* followed(store)
   const { version } = store
-  // Counted anew: after a change other batches may be there, and not yet durable ones must not get into files.
+  // Recompute the portion. After a change it may consist of different batches, and batches that are not yet durable
+  // must not reach the files.
   const portion = portionNow()
   if (portion === undefined) return true
   store.isSettling = true
@@ -110,13 +116,13 @@ export const settlePortion = Effect.fnUntraced(function* (
   )
 })
 
-/** What a failed attempt left behind is no reason to lose why it failed. */
+/** Rolls back a failed flush. An error here is only logged, so that it does not hide the original failure. */
 const discard = (parts: PortionParts, writer: SegmentsWriter, store: PartitionStore): void => {
   try {
     writer.discard()
   } catch (error) {
     parts.context.report(
-      `The files in ${store.segments.directory} could not be cut back after a failed settle: ${String(error)}`
+      `Cannot roll back the files in ${store.segments.directory} after a failed flush: ${String(error)}`
     )
   }
 }
@@ -138,16 +144,16 @@ const writePortion = Effect.fnUntraced(function* (parts: PortionParts, written: 
   yield* syncWritten(store, writer)
   if (store.version !== version || store.deleted) return yield* voided(writer)
   yield* attempt(() => confirm(parts, written))
-  // The copies that were carried forward outlive this segment in the WAL. Recovery must not take them for the end of the
-  // log when what followed them is in files only: the checkpoint says up to where files are right. Before any segment
-  // goes: what follows a copy may lie in an older segment than the copy does.
+  // Relocated copies stay in the WAL longer than this segment. Recovery must not mistake them for the log end when the
+  // batches after them are only in files, so a checkpoint must record how far the files are valid. That must happen
+  // before any segment is recycled, because the batches after a copy may be in an older segment than the copy itself.
   if (portion.hasCarried) parts.context.controlWritten(0)
-  // Only the checkpoint can now tell a start where the log ends if its last file is lost, and an election relies on that.
+  // If the last file is lost, only the checkpoint can now tell recovery where the log ends, and elections rely on that.
   if (parts.context.hasPeers && store.index.size === 0) parts.context.controlWritten(0)
   return true
 })
 
-/** As many batches as the event loop may wait for, from the `i`th on. Answers which is the next one. */
+/** Adds batches, starting at index `i`, up to the limits for one tick. Returns the index of the next batch. */
 const addSome = ({ portion, writer }: Written, i: number, input: Uint8Array): number => {
   let bytes = 0
   let next = i

@@ -1,19 +1,23 @@
 /**
- * Moves data out of the WAL: a sealed segment is rewritten into the segment files of its partitions, then recycled.
+ * The flusher moves data out of the WAL. It rewrites each sealed WAL segment into the segment files of its partitions,
+ * and then releases it for recycling.
  *
- * For each partition that has batches in the segment: if the part of its log up to there is 64 KiB or more, it is appended
- * to its files; smaller leftovers are carried forward, as the same Batch frames at the head of the WAL, so that thousands of
- * quiet partitions do not make thousands of tiny files. Carried bytes are at most an eighth of a segment: beyond that the
- * largest go to files.
+ * Consider a partition with batches in the WAL segment. If its unflushed data up to that point is 64 KiB or more, the
+ * data is appended to its files. Smaller amounts are relocated, which means that the same Batch records are written
+ * again at the head of the WAL. Thousands of quiet partitions therefore do not create thousands of tiny files. At most
+ * an eighth of a segment is relocated; beyond that, the largest portions go to files.
  *
- * Order, and why a crash anywhere is harmless: files are written beyond their confirmed end and synced; only then does the
- * index let go of the WAL; only when all partitions are done, a checkpoint covers the segment's other frames and the
- * registered dependents (metadata log, votes, …) have moved theirs, is the segment released. Until then recovery finds
- * everything in the WAL and cuts the files where the WAL begins.
+ * A crash at any point is harmless because of this order:
+ * 1. The files are written beyond their confirmed end, and synced.
+ * 2. The batches are removed from the WAL index.
+ * 3. Once all partitions are done, a checkpoint covers the segment's control records, and the registered dependents
+ *    (metadata log, votes, …) move their records.
+ * 4. The segment is released. Until then, recovery finds everything in the WAL, and truncates the files where the WAL's
+ *    data starts.
  *
- * One fiber, segments in order, each as late as may be (`Lateness`). It yields after each megabyte; syncs run in the thread pool,
- * few at a time. A failed write or sync leaves the files as they were; the whole segment is rewritten
- * later from the WAL, a sync is never repeated on the same bytes.
+ * One fiber flushes the segments in order, each as late as possible (`Lateness`). It yields regularly while copying,
+ * and its syncs run in the thread pool, a few at a time. A failed write or sync leaves the files unchanged, and the
+ * whole segment is later rewritten from the WAL. A sync is never retried on the same bytes.
  */
 
 import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
@@ -41,20 +45,29 @@ import {
 import { attempt, settleCuts, syncOwed } from "./SettlerSync.ts"
 import { Unsettled } from "./Unsettled.ts"
 
-/** A partition with less than this in the WAL is carried forward instead of settled. */
+/** A partition with less than this in the WAL is relocated instead of flushed. */
 export const CARRIED_BYTES_MAX = 64 * 1024
-/** Part of a segment that carried frames may fill. */
+/** The share of a segment that relocated records may fill. */
 const CARRIED_SHARE = 1 / 8
-/** Of a segment: so much of backlogs is copied before the segments, for which producers may wait, have their turn again. */
+/**
+ * The amount of backlog, as a share of a segment, to copy before returning to sealed segments, for which producers may
+ * be waiting.
+ */
 const BACKLOG_SHARE = 1 / 4
-/** Each holds two pooled buffers and at most one thread of the pool. Few, for the log's own syncs wait behind theirs at the disk. */
+/**
+ * The partitions flushed concurrently. Each holds two pooled buffers and at most one pool thread. The number is small
+ * because the WAL's syncs queue behind theirs.
+ */
 const PARTITIONS_AT_ONCE = 2
-/** While producers wait for the settler: between its steps lie whole turns of a busy loop, in which the disk would be idle. */
+/**
+ * The concurrency while producers are waiting for the flusher. A busy event loop delays each step by a whole tick,
+ * during which the disk would be idle.
+ */
 const PARTITIONS_WHEN_PRESSED = 6
 
 export type SettleError = StorageError | DiskError | WalFailed
 
-/** A sealed segment, as a dependent sees it. */
+/** A sealed WAL segment, as passed to a dependent. */
 export interface SettledSegment {
   readonly sequence: number
   readonly startAddress: number
@@ -71,20 +84,24 @@ export interface SettlerStats {
 export class Settler extends Context.Service<
   Settler,
   {
-    /** The WAL has sealed a segment: called for each, in any order, from any callback. */
+    /** Reports that the WAL has sealed a segment. Call it for each segment, in any order and from any callback. */
     readonly sealed: (sequence: number) => void
-    /** Something else that lives in the WAL: `settle` completes when the segment is no longer needed for it. */
+    /** Registers another user of the WAL. `settle` must complete when that user no longer needs the segment. */
     readonly dependent: (name: string, settle: (segment: SettledSegment) => Effect.Effect<void, SettleError>) => void
-    /** All partitions are open: begins with the segments that were sealed before. */
+    /** Starts flushing, beginning with the segments that are already sealed. Call it once all partitions are open. */
     readonly begin: () => void
     /**
-     * Moves what is committed of one partition into files now, also out of the open segment and however little it is: up to
-     * `endOffset`, or everything, and then the log goes on in a new segment. Completes when that was tried; needs `begin`.
+     * Flushes one partition's committed data now, however small, including data in the open WAL segment. It flushes up
+     * to `endOffset`; without one, it flushes everything and rolls the log. Completes after the attempt. Requires
+     * `begin`.
      */
     readonly settleNow: (store: PartitionStore, endOffset?: number) => Effect.Effect<void>
-    /** Completes when every segment that is sealed now is released. Needs `begin`. */
+    /** Completes when every segment that is sealed now has been released. Requires `begin`. */
     readonly idle: Effect.Effect<void>
-    /** Rids the WAL of what was dropped from the logs until now; happens by itself an hour after. Needs `begin`. */
+    /**
+     * Erases all records deleted so far from the WAL. This also happens automatically, an hour after a deletion.
+     * Requires `begin`.
+     */
     readonly erase: Effect.Effect<void, WalFailed>
     readonly stats: Readonly<SettlerStats>
   }
@@ -103,19 +120,19 @@ interface SettleRequest {
   readonly done: Deferred.Deferred<void>
 }
 
-/** What the settler is asked for, besides segments that are due. */
+/** The flusher's work other than segments that are due. */
 interface Work {
   readonly requests: Array<SettleRequest>
-  /** Partitions whose large batches are written twice until what they have in the WAL is in files. */
+  /** The partitions that cannot use direct writes until their data in the WAL has been flushed. */
   readonly backlogs: Set<PartitionStore>
-  /** For all sealed segments. */
+  /** The callers that are waiting for all sealed segments to be flushed. */
   readonly waiters: Array<Deferred.Deferred<void>>
 }
 
 const ERASER_FIBER: SupervisedOptions = {
   name: "eraser",
   part: "log",
-  waits: { queue: "something to erase", time: "an hour to pass since something was deleted" },
+  waits: { queue: "deleted records to erase", time: "an hour to pass since the deletion" },
   restart: "always"
 }
 
@@ -181,14 +198,17 @@ const make = Effect.gen(function* () {
   })
 })
 
-/** Requests have their turn between segments: under a steady load there is always another one. */
+/**
+ * Flushes until nothing is due. Requests are served between segments, because under a steady load there is always
+ * another segment.
+ */
 const settleAll = Effect.fnUntraced(function* (
   parts: Parts,
   { requests, backlogs, waiters }: Work,
   lateness: Lateness
 ) {
   while (true) {
-    // No segment is in hand: what is copied now makes no room for producers.
+    // No segment is being flushed, so data copied now does not free space for producers.
     parts.bytes = 0
     for (let request = requests.shift(); request !== undefined; request = requests.shift()) {
       yield* settleRequested(parts, request)
@@ -202,7 +222,10 @@ const settleAll = Effect.fnUntraced(function* (
   for (const waiter of waiters.splice(0)) Deferred.doneUnsafe(waiter, Exit.void)
 })
 
-/** Nothing can be settled for now: nobody is to wait for it, and what is to be removed goes at once. */
+/**
+ * Called when nothing can be flushed for now. Stops writers from waiting for the flusher, and deletes pending files
+ * immediately.
+ */
 const makeRoom = ({ wal, context, stores }: Parts, cause: string): void => {
   wal.settling(Number.POSITIVE_INFINITY, cause)
   for (const stream of context.keptLogs.keys()) {
@@ -212,7 +235,7 @@ const makeRoom = ({ wal, context, stores }: Parts, cause: string): void => {
   context.removals.hurry()
 }
 
-/** Nobody remembers what was dropped before the start. */
+/** Schedules an erase, because deletions from before startup are not remembered. */
 const eraseFromStart = (stores: PartitionStores["Service"]): void => {
   for (const { stream } of stores.all()) stores.context.droppedStream ??= stream
 }
@@ -234,7 +257,7 @@ const waitingForRoom = (
     const news = problem !== told
     told = problem
     freeRoom(problem)
-    const sentence = `Settling waits: ${problem} Records stay in the write-ahead log and are served from there.`
+    const sentence = `Flushing to segment files is paused: ${problem} Records stay in the write-ahead log and are served from there.`
     return (news ? Effect.logWarning(sentence) : Effect.void).pipe(
       Effect.andThen(Effect.sleep(TRY_AGAIN_AFTER)),
       Effect.andThen(Effect.sync(tryAgain))
@@ -248,9 +271,9 @@ const settleSegment = Effect.fnUntraced(function* (
   segment: { readonly sequence: number; readonly startAddress: number; readonly endAddress: number }
 ) {
   const { wal, stores, stats } = parts
-  // From now on nobody relies on a frame in it, nor takes a batch out of it.
+  // From now on, direct writes must not rely on a record in this segment or copy a batch out of it.
   parts.context.settlingBelow = segment.startAddress + wal.segmentBytes
-  // Truncations noted so far become durable here: only then may files be cut.
+  // Make the truncation records written so far durable. Only then may files be truncated.
   yield* wal.flushed
   const { files, carried } = plan(parts, segment.sequence)
   parts.bytes = files.reduce((sum, { bytes }) => sum + bytes, 0)
@@ -270,7 +293,10 @@ const settleSegment = Effect.fnUntraced(function* (
   wal.release(segment.sequence)
 })
 
-/** What the files of one partition refuse is known from the WAL for as long as they do. */
+/**
+ * Applies all pending truncations. While a partition's files cannot be truncated, its truncation record is kept in the
+ * WAL.
+ */
 const settleAllCuts = Effect.fnUntraced(function* ({ wal, stores, unsettled }: Parts) {
   for (const store of [...stores.all()]) {
     if (!store.segments.hasCuts) continue
@@ -278,7 +304,7 @@ const settleAllCuts = Effect.fnUntraced(function* ({ wal, stores, unsettled }: P
     if (!store.segments.hasCuts) continue
     while (!store.repeatCut()) {
       if (wal.full()) {
-        const reason = "the write-ahead log has no room left to remember what was cut."
+        const reason = "the write-ahead log has no space left to keep the truncation record."
         return yield* new StorageError({ path: store.segments.directory, reason })
       }
       yield* wal.room
@@ -287,7 +313,7 @@ const settleAllCuts = Effect.fnUntraced(function* ({ wal, stores, unsettled }: P
   }
 })
 
-/** Splits the partitions of a segment into those that go to files and those that are carried forward. */
+/** Splits the partitions of a segment into those that are flushed to files and those that are relocated. */
 const plan = (parts: Parts, sequence: number): { files: Array<Portion>; carried: Array<Portion> } => {
   const { wal, stores } = parts
   const portions: Array<Portion> = []
@@ -317,13 +343,13 @@ const settleBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<
   const enough = parts.stats.settledBytes + parts.wal.segmentBytes * BACKLOG_SHARE
   for (const store of [...backlogs]) {
     if (parts.stats.settledBytes >= enough) return
-    // A replica may know of more that is committed than its own disk has.
+    // A replica may know of commits that are not yet durable on its own disk.
     const { logEndOffset, version } = store
     yield* parts.wal.flushed
     backlogs.delete(store)
     if (parts.unsettled.has(store)) continue
     const portion = () => (store.version === version ? committedPortion(store, logEndOffset) : undefined)
-    // A shortage is told when its segment is due, and must not keep that from going first.
+    // A resource shortage is reported when the segment is due. It must not keep that segment from being flushed first.
     yield* Effect.catch(parts.unsettled.watch(store, settlePortion(parts, store, portion)), (error) =>
       error instanceof WalFailed ? Effect.fail(error) : Effect.logDebug(error.message)
     )
@@ -337,12 +363,15 @@ const settleCommitted = Effect.fnUntraced(function* (parts: Parts, store: Partit
   if (endOffset === undefined) rollHere(store)
 })
 
-/** Writes, syncs and confirms; partitions that changed meanwhile are done again. Several partitions at a time: while one waits for its sync another one is written. */
+/**
+ * Writes, syncs and confirms the portions, and retries partitions that changed meanwhile. Several partitions run
+ * concurrently, so that one is written while another waits for its sync.
+ */
 const settlePortions = (parts: Parts, sequence: number, portions: ReadonlyArray<Portion>) =>
   Effect.forEach(
     portions,
     Effect.fnUntraced(function* ({ store }: Portion) {
-      // Again when the log was cut or its start moved under the writer.
+      // Retry if the log was truncated or its start moved during the write.
       const { segmentBytes } = parts.wal
       const portion = () => portionOf(store, sequence, segmentBytes)
       const settle = Effect.gen(function* () {
@@ -354,7 +383,9 @@ const settlePortions = (parts: Parts, sequence: number, portions: ReadonlyArray<
     { concurrency: parts.wal.isPressed() ? PARTITIONS_WHEN_PRESSED : PARTITIONS_AT_ONCE, discard: true }
   )
 
-/** Repeats small leftovers at the head of the WAL. What finds no room there goes to files after all. */
+/**
+ * Relocates small portions to the head of the WAL. Portions for which there is no space are flushed to files instead.
+ */
 const carryPortions = Effect.fnUntraced(function* (parts: Parts, sequence: number, portions: ReadonlyArray<Portion>) {
   const { wal, stats } = parts
   const moves: Array<{ store: PartitionStore; baseOffset: number; from: number; to: number }> = []
@@ -363,7 +394,7 @@ const carryPortions = Effect.fnUntraced(function* (parts: Parts, sequence: numbe
   yield* Effect.gen(function* () {
     let sinceYield = 0
     for (const { store } of portions) {
-      // Counted anew: the log may have changed since the plan, and again between two turns of this loop.
+      // Use the current index, because the log may have changed since the plan, or while this loop yielded.
       for (let i = 0; i < store.index.size && !store.deleted; i++) {
         const from = store.index.address(i)
         if (!isIn(sequence, wal.segmentBytes, from)) {
@@ -371,7 +402,7 @@ const carryPortions = Effect.fnUntraced(function* (parts: Parts, sequence: numbe
           continue
         }
         let moved = yield* attempt(() => carry(wal, store, i, input.bytes))
-        // Its files are no way out, so it waits for room; in a full log the next round tries again.
+        // This partition's files cannot be written, so wait for WAL space. If the WAL is full, the next round retries.
         while (moved < 0 && parts.unsettled.has(store) && !wal.full()) {
           yield* wal.room
           moved = yield* attempt(() => carry(wal, store, i, input.bytes))
@@ -392,7 +423,7 @@ const carryPortions = Effect.fnUntraced(function* (parts: Parts, sequence: numbe
   if (moves.length > 0) yield* wal.flushed
   for (const { store, baseOffset, from, to } of moves) {
     const i = store.index.exactly(baseOffset)
-    // Cut, or settled to files, in the meantime: the copy at the head is then simply not used.
+    // The batch was truncated or flushed meanwhile, so its new copy is simply not used.
     if (i < 0 || store.index.address(i) !== from) continue
     store.index.moveTo(i, to)
     store.touch(to)
@@ -400,22 +431,22 @@ const carryPortions = Effect.fnUntraced(function* (parts: Parts, sequence: numbe
     stats.carriedBatches++
   }
   yield* settlePortions(parts, sequence, refused)
-  // The segment must not go while anything lies in it alone.
+  // The segment must not be released while it holds the only copy of any batch.
   const left = refused.find(({ store }) => portionOf(store, sequence, wal.segmentBytes) !== undefined)
   if (left === undefined) return
-  const reason = "the write-ahead log has no room left to keep what these files do not take."
+  const reason = "these files cannot be written, and the write-ahead log has no space left to keep their records."
   return yield* new StorageError({ path: left.store.segments.directory, reason })
 })
 
 const carry = (wal: Wal["Service"], store: PartitionStore, i: number, buffer: Uint8Array): number => {
   const length = store.index.length(i)
-  // Reserving may turn the ring over the old place: get the bytes out first.
+  // Copy the bytes out first, because reserving space may overwrite their old place in the ring.
   const view = walBatch(store, i, buffer)
   const batch = view.buffer === buffer.buffer ? view : copyInto(buffer, view)
   const to = wal.carry(store.stream, length)
   if (to < 0) return -1
   wal.chunkAt(to).set(batch, wal.placeAt(to))
-  // Registered at once: should the swap never come, its segment has one partition more to look at.
+  // Register the copy immediately. If it is never used, its segment only has one more partition to check.
   store.touch(to)
   return to
 }

@@ -1,8 +1,9 @@
 /**
- * What a settle makes durable before it lets go of the WAL: written files, the producers' snapshot, the names of both.
+ * The syncs that a flush needs before it releases data from the WAL: the written files, the producer snapshot, and the
+ * names of both.
  *
- * Syncs run in the thread pool; a handle stays pinned until its sync has answered. Every one is tried once: what failed is
- * written again from the WAL, never only synced again.
+ * Syncs run in the thread pool, and a handle stays pinned until its sync completes. Each sync is tried once. After a
+ * failure the data is written again from the WAL, never just synced again.
  */
 import { Effect } from "effect"
 import { DiskError, type DiskFile } from "../../io/Disk.ts"
@@ -16,10 +17,13 @@ import type { Wal } from "../wal/Wal.ts"
 
 const SYNCS_AT_ONCE = 1
 
-/** A write that is cut short was cut by a full disk. */
+/** A short write (`ESHORT`) is caused by a full disk. */
 const SHORTAGES = /\b(?:ENOMEM|ENOSPC|EDQUOT|ESHORT|EMFILE|ENFILE)\b/
 
-/** No space, memory or descriptor: it may come back, and what was to be written is still where it was. */
+/**
+ * Returns whether the error is a lack of space, memory or descriptors. That may be temporary, and the data to write is
+ * still intact.
+ */
 export const isShortage = (error: { readonly message: string }): boolean => SHORTAGES.test(error.message)
 
 /** Turns thrown `DiskError` and `StorageError` into failures. */
@@ -39,7 +43,7 @@ export const syncWritten = Effect.fnUntraced(function* (store: PartitionStore, w
   yield* attempt(() => writeEpochs(store))
   yield* syncFiles(context, [...writer.files, ...segments.unsynced])
   segments.unsynced.clear()
-  // State at the log end: at or ahead of everything that leaves the WAL now.
+  // The snapshot has the state at the log end, so it covers everything that leaves the WAL now.
   yield* syncSnapshot(store)
   if (writer.filesCreated || segments.namesUnsynced || !segments.namesRecovered) yield* syncNames(store)
   if (!segments.directoryExists && writer.filesCreated) yield* syncDirectory(disk, context.directory)
@@ -47,8 +51,8 @@ export const syncWritten = Effect.fnUntraced(function* (store: PartitionStore, w
 })
 
 /**
- * What a start needs to know of batches that went straight into files or were deleted from the WAL, once the frames that speak of
- * them are gone. The files themselves are synced.
+ * Saves what recovery needs to know about batches that were written directly or deleted from the WAL, before their WAL
+ * records are recycled. The segment files themselves are already synced.
  */
 export const syncOwed = Effect.fnUntraced(function* (store: PartitionStore) {
   store.owesSnapshot = false
@@ -75,7 +79,7 @@ export const syncOwed = Effect.fnUntraced(function* (store: PartitionStore) {
   )
 })
 
-/** Kafka's file, for Kafka's tools: the truth is in the checkpoint. */
+/** Writes Kafka's leader epoch file, for Kafka's tools. The checkpoint is the source of truth. */
 const writeEpochs = (store: PartitionStore): void => {
   const { segments, context } = store
   const text = store.epochs.encodeText()
@@ -122,7 +126,7 @@ export const syncDirectory = (disk: StoreContext["disk"], path: string): Effect.
     disk.syncDirectoryLater(path, (error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
   })
 
-/** Also the note of a cut that comes while this waits must be durable before a file is cut. */
+/** Applies truncations once their WAL records are durable, including any truncation that happens during the wait. */
 export const applyDurableCuts = Effect.fnUntraced(function* (wal: Wal["Service"], store: PartitionStore) {
   let rewinds: number
   do {
@@ -132,7 +136,7 @@ export const applyDurableCuts = Effect.fnUntraced(function* (wal: Wal["Service"]
   yield* attempt(() => store.segments.applyCuts())
 })
 
-/** Cuts of a partition that no write has taken along. */
+/** Applies and syncs a partition's truncations if no flush has done so. */
 export const settleCuts = Effect.fnUntraced(function* (wal: Wal["Service"], store: PartitionStore) {
   yield* applyDurableCuts(wal, store)
   if (store.deleted) return
@@ -144,7 +148,7 @@ export const settleCuts = Effect.fnUntraced(function* (wal: Wal["Service"], stor
 
 const syncNames = ({ segments, context }: PartitionStore): Effect.Effect<void, DiskError> =>
   Effect.suspend(() => {
-    // Cleared before: what changes while the sync runs is not in it.
+    // Clear the flag first, because the sync does not cover changes made while it runs.
     segments.namesUnsynced = false
     return syncDirectory(context.disk, segments.directory).pipe(
       Effect.tap(() =>

@@ -1,9 +1,11 @@
 /**
- * Partitions whose files refuse what those of others take: a damaged directory, a right that is missing, a name too long.
+ * Tracks partitions whose files cannot be written although other partitions' files can, for example because of a
+ * damaged directory, a missing permission or a name that is too long.
  *
- * Such a partition concerns nobody else. Its records stay in the write-ahead log and are repeated at its head when their
- * segment goes; each later segment tries its files again. When more than a segment of the log is held for it, it is taken
- * offline, since the log belongs to all. What concerns all (no room, a failed log) is not for here.
+ * Such a partition does not affect the others. Its records stay in the write-ahead log and are relocated when their
+ * segment is recycled, and each later segment retries its files. Once it holds more than one segment's worth of the
+ * shared WAL, it is taken offline. Problems that affect all partitions (a full disk, a failed WAL) are not handled
+ * here.
  */
 import { Cause, Effect } from "effect"
 import type { PartitionStore } from "../log/PartitionStore.ts"
@@ -22,12 +24,12 @@ export class Unsettled {
     return this.#stores.has(store)
   }
 
-  /** Its files have been written. */
+  /** Records that the partition's files were written successfully. */
   settled(store: PartitionStore): void {
     this.#stores.delete(store)
   }
 
-  /** Runs what settles one partition, and takes note when only that one is concerned. */
+  /** Runs one partition's flush. A failure that affects only this partition is recorded instead of propagated. */
   readonly watch = <A, E extends { readonly message: string }>(
     store: PartitionStore,
     settle: Effect.Effect<A, E>
@@ -40,12 +42,12 @@ export class Unsettled {
     })
 
   #failed(store: PartitionStore, reason: string): undefined {
-    // Its files have gone under the settler's hands.
+    // The files were deleted during the flush.
     if (store.deleted) return
     if (!this.#stores.has(store)) {
       this.#stores.add(store)
       store.context.report(
-        `${nameOf(store)} cannot be written to its files: ${reason} Its records stay in the write-ahead log, and all other partitions go on. Look at ${store.segments.directory}.`
+        `${nameOf(store)} cannot be written to its files: ${reason} Its records stay in the write-ahead log, ` + `and other partitions are not affected. Check ${store.segments.directory}.`
       )
       store.fail({ kind: "damaged", reason: `Cannot write to ${store.segments.directory}: ${reason}` })
     }

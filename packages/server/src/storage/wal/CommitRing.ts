@@ -1,13 +1,14 @@
 /**
- * The memory of the log's head: four chunks, used in turn, that hold the image of the last 48 to 64 MiB of the log.
+ * The commit ring holds the head of the WAL in memory: four chunks, used in rotation, that mirror its last 48 to 64
+ * MiB.
  *
- * It is commit buffer, replication frame and tail cache at once: bytes are copied in once and read as views. The chunk of an
- * address is `floor(address / chunkBytes) % 4`, its place `address % chunkBytes`. Chunks are allocated when first entered and
- * touched as they fill.
+ * It serves as commit buffer, replication buffer and tail cache at once: bytes are copied in once and read as views. An
+ * address is in chunk `floor(address / chunkBytes) % 4`, at position `address % chunkBytes`. A chunk is allocated on
+ * first use, and its pages are touched as it fills.
  *
- * A view is good until the ring comes round to its chunk. Who must keep it longer takes a lease; a leased chunk is left to
- * its readers and replaced by a fresh one, so that a reader that stopped reading stalls nobody. At most
- * `DETACHED_CHUNKS_MAX` such chunks, then leases are refused and readers copy.
+ * A view is valid until the ring wraps around to its chunk. A reader that needs it longer takes a lease. A leased chunk
+ * is detached and replaced with a new one, so a stalled reader blocks nothing. Once `DETACHED_CHUNKS_MAX` chunks are
+ * detached, leases are denied and readers must copy.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Lease } from "../../io/Slabs.ts"
@@ -18,7 +19,7 @@ export const DETACHED_CHUNKS_MAX = 4
 interface Chunk {
   readonly bytes: Uint8Array
   readonly view: DataView
-  /** Address of its first byte, or -1 while nothing was put there. */
+  /** The address of the chunk's first byte, or -1 while it is unused. */
   base: number
   leases: number
   detached: boolean
@@ -43,13 +44,13 @@ export class CommitRing {
     return this.#chunkOf(address).bytes
   }
 
-  /** Over the same bytes as `chunkAt`. */
+  /** Returns a view of the same bytes as `chunkAt`. */
   dataViewAt(address: number): DataView {
     return this.#chunkOf(address).view
   }
 
   placeAt(address: number): number {
-    // The low bits survive the conversion to 32 bits, whatever the address.
+    // The low bits survive the conversion to 32 bits for any address.
     return address & this.#mask
   }
 
@@ -59,9 +60,9 @@ export class CommitRing {
     return address >= chunk.base && address + length <= chunk.base + this.chunkBytes
   }
 
-  /** The chunk that begins at `base` takes the place of the one four before, whose bytes must be on disk by now. */
+  /** Starts the chunk at `base`. It replaces the chunk four positions earlier, whose bytes must already be on disk. */
   enter(base: number): void {
-    assert(base % this.chunkBytes === 0, "the ring is entered at the start of a chunk")
+    assert(base % this.chunkBytes === 0, "the ring must be entered at the start of a chunk")
     const slot = (base / this.chunkBytes) & (RING_CHUNKS - 1)
     let chunk = this.#chunks[slot]
     if (chunk !== undefined && chunk.leases > 0) {
@@ -80,7 +81,7 @@ export class CommitRing {
     return new ChunkLease(this, chunk)
   }
 
-  /** For `ChunkLease` only. */
+  /** Ends a lease. Only `ChunkLease` calls this. */
   endLease(chunk: Chunk): void {
     chunk.leases--
     assert(chunk.leases >= 0, "a chunk's lease cannot end twice")
@@ -89,7 +90,7 @@ export class CommitRing {
 
   #chunkOf(address: number): Chunk {
     const chunk = this.#chunks[(address / this.chunkBytes) & (RING_CHUNKS - 1)]
-    if (chunk === undefined) throw new Error("no frame was ever reserved in this chunk of the ring")
+    if (chunk === undefined) throw new Error("no WAL record was ever reserved in this chunk of the ring")
     return chunk
   }
 }

@@ -1,13 +1,13 @@
 /**
- * Decides whether the disk under the write-ahead log is full or stalled, and reports that to `NodeHealth`.
+ * Detects whether the disk under the write-ahead log is full or stalled, and reports that to `NodeHealth`.
  *
- * - **Full**: the log rejected a frame for lack of room and has not allocated a useful amount since. The cluster treats a lack
- *   of file descriptors alike, but the operator is told which it is.
- * - **Stalled**: one write or fsync of the log has been running for longer than the limit. Waiting for the settler or for
- *   a slow disk that completes its fsyncs is backpressure and does not count.
+ * - **Full**: the WAL rejected a record for lack of space and has not allocated a useful amount since. The cluster
+ *   treats a lack of file descriptors in the same way, but the operator is told which of the two it is.
+ * - **Stalled**: a WAL write or fsync has been running for longer than the limit. Waiting for the flusher, or for a
+ *   slow disk that does complete its fsyncs, is backpressure and does not count.
  *
- * A problem is cleared only after the disk has been healthy for a while. That time doubles with each relapse, so that a disk
- * at the edge does not move leaderships back and forth. An idle log has no timer.
+ * A problem is cleared only after the disk has been healthy for a while. That time doubles with each relapse, so that a
+ * marginal disk does not move leadership back and forth. No timer runs while the WAL is idle.
  */
 import type { DiskProblem } from "@chronik-effect/core/metadata/SickNodes.ts"
 import type { Problem } from "@chronik-effect/core/node/Problem.ts"
@@ -19,10 +19,10 @@ export interface WatchedLog {
   readonly directory: string
   readonly stallMs: number
   readonly nowMs: () => number
-  /** Age of the oldest disk operation in progress; 0 if there is none. */
+  /** Returns the age of the oldest disk operation in progress, or 0 if there is none. */
   readonly waitingMs: () => number
   readonly isOutOfSpace: () => boolean
-  /** The error that last kept the log from growing. */
+  /** Returns the error that last kept the WAL from growing. */
   readonly shortage: () => string
   /** Called after `problem` has changed. */
   readonly changed: () => void
@@ -52,7 +52,7 @@ export class DiskWatch {
     this.#checkMs = Math.min(CHECK_MS_MAX, log.stallMs / 4)
   }
 
-  /** A disk operation has started, or the log has run out of space. */
+  /** Called when a disk operation starts or the WAL runs out of space. */
   readonly wake = (): void => this.#signal.notify()
 
   readonly run: Effect.Effect<never> = Effect.forever(
@@ -65,7 +65,8 @@ export class DiskWatch {
 
   #check(): void {
     const { stallMs, waitingMs, isOutOfSpace } = this.#log
-    // Twice in a row: after a pause of the process, timers fire before completed operations are delivered.
+    // Require two overdue checks in a row, because after a process pause, timers fire before completed operations are
+    // delivered.
     const isOverdue = waitingMs() >= stallMs
     const isStalled = isOverdue && this.#wasOverdue
     this.#wasOverdue = isOverdue
@@ -88,7 +89,7 @@ export class DiskWatch {
     }
     this.problem = problem
     this.#reported = next
-    // The new problem first, so that the node never looks healthy in between.
+    // Report the new problem first, so that the node never looks healthy in between.
     if (next !== undefined) this.#health.report(next)
     if (old !== undefined) this.#health.clear(old)
     this.#log.changed()
@@ -107,7 +108,7 @@ export class DiskWatch {
     }
     const message = /\b(?:ENOSPC|EDQUOT|ESHORT)\b/.test(cause)
       ? `The disk of ${directory} is full, so no records are stored. ${cause} Free space, delete a topic or lower its retention; writes resume automatically.`
-      : `The write-ahead log in ${directory} is full, so no records are stored. ${cause} Writes resume automatically when that error ends.`
+      : `The write-ahead log in ${directory} is full, so no records are stored. ${cause} Writes resume ` + "automatically when that error is resolved."
     return { kind: "disk-full", message }
   }
 }

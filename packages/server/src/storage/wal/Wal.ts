@@ -1,17 +1,20 @@
 /**
- * The write-ahead log of the node: everything that must be durable goes through it, in one order.
+ * The node's write-ahead log (WAL). Everything that must be durable goes through it, in a single order.
  *
- * A caller reserves a frame and copies its payload into the ring at once; the committer seals what was reserved into a
- * block, writes it with one system call, syncs it in the thread pool and then emits one notification. At most two blocks
- * are in flight; what is reserved meanwhile joins the next one, so the sync in flight is the only linger there is.
+ * A caller reserves a WAL record and immediately copies its payload into the ring. The committer seals the reserved
+ * records into a block, writes it with one system call, syncs it in the thread pool, and then emits one notification.
+ * This is a group commit. At most two blocks are in flight, and records reserved meanwhile join the next block, so the
+ * sync in flight is the only linger.
  *
- * **Addresses** one monotonic number: `segment sequence * segmentBytes + position`. The payload of a frame lies whole in one
- * 16 MiB chunk of the ring, the image of the last 48 to 64 MiB of the log.
- * **Failure** a failed write or sync is never retried. Everything in flight and everything later fails, `WalEvents.failed`
- * is called once, and the node has to end (rules 5 and 34).
- * **It does not** know what a partition, an offset order or a leader is, and never reads a batch but to check its CRC at
- * recovery.
- * @see ../../../core/src/wal/Block.ts for the bytes on disk
+ * **Addresses** An address is one monotonic number: `segment sequence * segmentBytes + position`. A record's payload
+ * lies entirely within one 16 MiB chunk of the ring, which mirrors the last 48 to 64 MiB of the WAL.
+ *
+ * **Failure** A failed write or sync is never retried. Everything in flight and everything later fails,
+ * `WalEvents.failed` is called once, and the node must exit (rules 5 and 34).
+ *
+ * **Scope** The WAL knows nothing about partitions, offset order or leaders. It reads a batch only to check its CRC
+ * during recovery.
+ * @see ../../../core/src/wal/Block.ts for the on-disk format
  */
 import type { DiskProblem } from "@chronik-effect/core/metadata/SickNodes.ts"
 import { Context, Data, type Effect } from "effect"
@@ -20,24 +23,24 @@ import type { Lease } from "../../io/Slabs.ts"
 
 export type { Lease }
 
-/** The log could not be written or synced. The node must stop serving: what it holds in memory is not on disk. */
+/** The WAL could not be written or synced. The node must stop serving, because its in-memory state is not on disk. */
 export class WalFailed extends Data.TaggedError("WalFailed")<{ readonly reason: string }> {
   override get message() {
-    return `The write-ahead log has failed and the node cannot go on: ${this.reason}`
+    return `The write-ahead log has failed and the node cannot continue: ${this.reason}`
   }
 }
 
 /**
- * Bytes that were once durable can no longer be read. Not a torn tail: cutting here would drop acknowledged data. The node
- * must neither vote, promise nor lead with this directory; it rejoins with an empty one.
+ * Bytes that were once durable can no longer be read. This is not a torn tail: truncating here would drop acknowledged
+ * data. The node must not vote, promise or lead with this directory, and has to rejoin with an empty one.
  */
 export class WalCorrupt extends Data.TaggedError("WalCorrupt")<{
   readonly path: string
   readonly reason: string
-  /** Another version may be able to read it. */
+  /** Whether another version may be able to read the WAL. */
   readonly isForeign?: true | undefined
 }> {
-  /** Without the advice; undefined unless bytes are wrong or missing. */
+  /** The description of the damage, without the advice. Undefined unless bytes are wrong or missing. */
   get damage(): string | undefined {
     return this.isForeign ? undefined : this.finding
   }
@@ -56,41 +59,50 @@ export type Durability = "durable" | "ephemeral" | "unsafe-no-fsync"
 export interface WalOptions {
   /** The `wal` folder of the data directory. */
   readonly directory: string
-  /** `ephemeral` writes but never syncs: give it `DiskMemory`. */
+  /** `ephemeral` writes but never syncs, so use it with `DiskMemory`. */
   readonly durability: Durability
-  /** Power of two. A frame's payload is at most `chunkBytes - 4096`. Default 16 MiB; only tests change it. */
+  /**
+   * The chunk size, a power of two. A record's payload is at most `chunkBytes - 4096`. Default 16 MiB; only tests
+   * change it.
+   */
   readonly chunkBytes?: number
-  /** Chunks a segment. Default 4, so a segment is 64 MiB. */
+  /** The number of chunks per segment. Default 4, so a segment is 64 MiB. */
   readonly segmentChunks?: number
-  /** A block is sealed when it would grow beyond this, unless it is one larger frame. Default 4 MiB. */
+  /** A block is sealed before it would exceed this size, unless it holds a single larger record. Default 4 MiB. */
   readonly blockBytesMax?: number
-  /** Reserved but not yet durable bytes; `reserve` says no beyond. Default 32 MiB. */
+  /** The limit on bytes that are reserved but not yet durable. `reserve` fails beyond it. Default 32 MiB. */
   readonly pendingBytesMax?: number
-  /** Live segments; `reserve` says no when the settler lags that far behind. Default 16. */
+  /** The limit on live segments. `reserve` fails if the flusher lags that far behind. Default 16. */
   readonly segmentsMax?: number
-  /** The end of a segment that only frames other than Batch may use while there is no next segment. Default 1 MiB. */
+  /** The space at the end of a segment that Batch records may not use while there is no next segment. Default 1 MiB. */
   readonly metadataReserveBytes?: number
   /** `disk.stall.timeout.ms`. Default 10 s. */
   readonly stallMs?: number
-  /** Blocks that the node's own start writes: the next segments are made ready behind them. Default 1. */
+  /** The number of blocks that node startup writes. The next segments are prepared only after them. Default 1. */
   readonly startBlocks?: number
-  /** Another file proves that the log exists and was durable up to this address. */
+  /** The address up to which another file proves that the WAL exists and was durable. */
   readonly expectedEnd?: number | undefined
-  /** Asked before each block is reported as durable: why the directory is no longer this process's, or undefined. */
+  /**
+   * Returns why this process no longer owns the directory, or undefined. Checked before each block is reported as
+   * durable.
+   */
   readonly lockLost?: () => string | undefined
 }
 
-/** One committed block. The object and its arrays are reused: valid only during the call of `committed`. */
+/**
+ * The notification for one committed block. The object and its arrays are reused, so they are valid only during the
+ * `committed` call.
+ */
 export interface BatchNotification {
-  /** The block's number; +1 with each call. */
+  /** The block's number, which increases by 1 with each call. */
   readonly sequence: number
-  /** Frames in the block; `streams` and `endOffsets` may be longer. */
+  /** The number of records in the block. `streams` and `endOffsets` may be longer. */
   readonly count: number
-  /** One entry a frame, in the order of the reservations. */
+  /** The log id of each record, in reservation order. */
   readonly streams: ArrayLike<number>
-  /** Log end after the frame, as given to `reserve`; 0 where the caller gave none. */
+  /** The log end offset after each record, as passed to `reserve`, or 0 if the caller passed none. */
   readonly endOffsets: ArrayLike<number>
-  /** Everything below is durable. */
+  /** The address below which everything is durable. */
   readonly endAddress: number
   readonly writtenAtMicros: number
   readonly durableAtMicros: number
@@ -98,17 +110,20 @@ export interface BatchNotification {
 
 export interface WalSegment {
   readonly sequence: number
-  /** Address of the segment's first byte; `startAddress + segmentBytes` is the next segment's, if the numbers are adjacent. */
+  /**
+   * The address of the segment's first byte. The segment with the next sequence number starts at `startAddress +
+   * segmentBytes`.
+   */
   readonly startAddress: number
-  /** End of the last block in it; for the open one, end of what was reserved. */
+  /** The end of the segment's last block. For the open segment, the end of the reserved records. */
   readonly endAddress: number
-  /** No further block goes into it and all that it holds is durable. */
+  /** Whether the segment accepts no more blocks and all its content is durable. */
   readonly sealed: boolean
-  /** On disk since this start. */
+  /** The number of records written to it since startup. */
   readonly frames: number
 }
 
-/** A frame found at start. `payload[at, at + length)` is valid only during the visit. */
+/** A callback for each WAL record found at startup. `payload[at, at + length)` is valid only during the call. */
 export type FrameVisitor = (
   kind: number,
   stream: number,
@@ -118,13 +133,13 @@ export type FrameVisitor = (
   length: number
 ) => void
 
-/** Another file that has to reach the disk with a block, or the names in a directory. */
+/** Another file, or a directory, that must be synced together with a block. */
 export interface AlsoSynced {
-  /** Once a block, however many frames ask for it. */
+  /** Each path is synced once per block, however many records request it. */
   readonly path: string
-  /** In the thread pool; `done` as of `DiskFile.datasync`. Tried once. */
+  /** Syncs in the thread pool, with `done` as in `DiskFile.datasync`. Never retried. */
   readonly sync: (done: (error: DiskError | undefined) => void) => void
-  /** It is not needed any more, synced or not. Exactly once for each that was given. */
+  /** Called exactly once, when the file is no longer needed, whether or not it was synced. */
   readonly release: () => void
 }
 
@@ -132,16 +147,16 @@ export interface WalStats {
   readonly blocks: number
   readonly frames: number
   readonly bytes: number
-  /** Reserved, not yet durable. */
+  /** The bytes that are reserved but not yet durable. */
   readonly pendingBytes: number
   readonly flights: number
   readonly segments: number
   readonly freeSegments: number
-  /** Ring chunks that slow readers still hold although the ring has gone on without them. */
+  /** The ring chunks that slow readers still hold after the ring has replaced them. */
   readonly detachedChunks: number
-  /** Microseconds from write to durable of the last block. */
+  /** The time from write to durable for the last block, in microseconds. */
   readonly lastSyncMicros: number
-  /** For how long the disk has been at work on the oldest block: large while it stalls. */
+  /** How long the oldest block has been waiting for the disk. Large while the disk is stalled. */
   readonly waitingMicros: number
   readonly full: boolean
 }
@@ -150,28 +165,31 @@ export class Wal extends Context.Service<
   Wal,
   {
     /**
-     * Reserves a frame in the block being built and returns the address of its payload. The caller copies exactly `length`
-     * payload bytes there before it returns to the event loop: `chunkAt(address)` is the array, `placeAt(address)` the
-     * position in it.
+     * Reserves a record in the current block and returns the address of its payload. The caller must copy exactly
+     * `length` payload bytes there before it returns to the event loop: `chunkAt(address)` is the array, and
+     * `placeAt(address)` is the position in it.
      *
-     * `endOffset` is the log end after this frame (0 if none) and comes back in the notification.
-     * **Errors** -1: no room. If `full()` answer KAFKA_STORAGE_ERROR, else wait on `room` and try again.
-     * **Gotchas** the payload of a frame of kind Batch must be one whole v2 record batch with a correct CRC-32C: recovery
-     * relies on it where the block's own CRC leaves the records out. Asserted: 0 <= length <= `frameBytesMax`.
+     * `endOffset` is the log end offset after this record (0 if none), and is returned in the notification.
+     *
+     * **Errors** Returns -1 if there is no space. If `full()` is true, respond with KAFKA_STORAGE_ERROR; otherwise wait
+     * on `room` and retry.
+     * **Gotchas** The payload of a Batch record must be one whole v2 record batch with a valid CRC-32C. Recovery relies
+     * on that, because the block's own CRC may exclude the batch's records. Asserts that 0 <= length <=
+     * `frameBytesMax`.
      */
     readonly reserve: (kind: number, stream: number, length: number, endOffset: number) => number
     readonly chunkAt: (address: number) => Uint8Array
     readonly placeAt: (address: number) => number
-    /** The same for a batch that the settler repeats: what holds producers back does not hold it back. */
+    /** Like `reserve`, but for a batch that the flusher relocates. Backpressure on producers does not apply to it. */
     readonly carry: (stream: number, length: number) => number
     /**
-     * Whether `place` will find room in this turn for `bytes` elsewhere and frames of `length` with their headers. False: wait on
-     * `room`. What the ring held longest may be gone afterwards.
+     * Returns whether `place` will succeed in this tick, for `bytes` in other files and WAL records totaling `length`
+     * with their headers. If not, wait on `room`. The call may evict the oldest data from the ring.
      */
     readonly mayPlace: (bytes: number, length: number) => boolean
     /**
-     * Reserves a frame that speaks of `bytes` in other files: its block is durable, and reported, when `also` is synced as well. A sync
-     * that fails ends the log, like one of its own.
+     * Reserves a record for a direct write of `bytes` to other files. Its block is reported as durable only when `also`
+     * has been synced too. If such a sync fails, the WAL fails, as it does for its own syncs.
      */
     readonly place: (
       stream: number,
@@ -180,70 +198,87 @@ export class Wal extends Context.Service<
       bytes: number,
       also: ReadonlyArray<AlsoSynced>
     ) => number
-    /** Largest payload: chunkBytes - 4096. */
+    /** The largest payload: chunkBytes - 4096. */
     readonly frameBytesMax: number
     readonly segmentBytes: number
-    /** Sealed segments that may wait until there is time to settle them. */
+    /** The number of sealed segments that may wait for a quiet time to be flushed. */
     readonly segmentsLate: number
-    /** The disk has no space for a further segment: produce answers KAFKA_STORAGE_ERROR while true. Ends by itself. */
+    /**
+     * Whether the disk has no space for another segment. Produce requests get KAFKA_STORAGE_ERROR while this is true.
+     * It clears automatically.
+     */
     readonly full: () => boolean
-    /** See `DiskWatch`. A change completes `room` and `progress`. */
+    /** Returns the current disk problem; see `DiskWatch`. A change completes `room` and `progress`. */
     readonly problem: () => DiskProblem | undefined
     /**
-     * The batch that was just rejected cannot be given up, and frames that free space wait behind it. On a full disk it gets room
-     * from the reserve, as frames other than records do.
+     * Signals that the batch that was just rejected cannot be dropped, and that records that free space are waiting
+     * behind it. On a full disk it then gets space from the reserve, as control records do.
      */
     readonly insist: () => void
-    /** Completes when a refused `reserve` is worth another try (at once if it is now). A wake-up, not a promise. */
+    /**
+     * Completes when a failed `reserve` is worth retrying, which may be immediately. It does not guarantee that there
+     * is space.
+     */
     readonly room: Effect.Effect<void, WalFailed>
     /**
-     * A good part of what may be pending, or may wait for the settler, is in use: who writes what nobody waits for should let the
-     * others go first, and look again with `progress`.
+     * Whether a large share of the limit on pending or unflushed data is in use. Writers that no client is waiting for
+     * should then let others go first, and check again after `progress`.
      */
     readonly isPressed: () => boolean
-    /** Completes when a further block is durable, or a segment was made or freed. */
+    /** Completes when another block is durable, or a segment has been created or freed. */
     readonly progress: Effect.Effect<void, WalFailed>
-    /** Everything below is on disk. */
+    /** Returns the address below which everything is on disk. */
     readonly durableAddress: () => number
     /** Completes when everything reserved so far is durable. */
     readonly flushed: Effect.Effect<void, WalFailed>
-    /** A view of [address, address + length) in the ring, or undefined if the ring holds it no longer. Not past a frame. */
+    /**
+     * Returns a view of [address, address + length) in the ring, or undefined if the ring no longer holds it. The range
+     * must be within one record.
+     */
     readonly view: (address: number, length: number) => Uint8Array | undefined
-    /** The same bytes from the segment's file, synchronously; they must have been written. Throws `DiskError`. */
+    /** Reads already written bytes synchronously from the segment's file. Throws `DiskError`. */
     readonly read: (address: number, length: number, into: Uint8Array, at: number) => void
     /**
-     * Keeps the memory behind `view(address, …)` unchanged until released: when the ring comes round to a leased chunk it
-     * takes a fresh one. undefined when slow readers already hold too many, or the ring no longer has the address: copy the
-     * bytes, or `read` them, instead.
+     * Keeps the memory behind `view(address, …)` unchanged until the lease is released; the ring replaces a leased
+     * chunk instead of overwriting it. Returns undefined if slow readers already hold too many chunks, or the ring no
+     * longer has the address. In that case, copy the bytes or `read` them.
      */
     readonly lease: (address: number) => Lease | undefined
-    /** Live segments in order; the last one is open. After a start the older ones are sealed without a `sealed` event. */
+    /**
+     * Returns the live segments in order; the last one is open. After startup, the older ones are sealed without a
+     * `sealed` event.
+     */
     readonly segments: () => ReadonlyArray<WalSegment>
     /**
-     * Everything in that sealed segment is settled, in a snapshot or repeated in a later one: it may be recycled, which
-     * happens in order, lowest first. Idempotent.
+     * Allows a sealed segment to be recycled, once all its content is flushed, in a snapshot, or relocated. Segments
+     * are recycled in order, lowest first. Idempotent.
      */
     readonly release: (sequence: number) => void
     /**
-     * The settler has done that part of the oldest segment. When much waits for it, producers may write as much as it does, so that
-     * each is slowed a little instead of all being stopped for a segment. Infinity: it can do nothing, and nobody is to wait for it;
-     * `cause` then says why.
+     * Reports the fraction of the oldest segment that has been flushed. With a large backlog, producers may write as
+     * fast as the flusher copies, so each is slowed a little instead of all being stopped for a whole segment. Infinity
+     * means that the flusher is stuck and writers should not wait for it; `cause` then says why.
      */
     readonly settling: (part: number, cause?: string) => void
-    /** The next frame begins a new segment, if one is ready: what the open one holds can then be settled and released. */
+    /**
+     * Makes the next record start a new segment, if one is ready, so that the open segment can be flushed and released.
+     */
     readonly endSegment: () => void
-    /** Overwrites with zeroes what recycled segments, and the open one behind its end, still hold of old blocks. */
+    /** Overwrites old blocks with zeros, in recycled segments and in the unused part of the open segment. */
     readonly erase: Effect.Effect<void>
     readonly recovered: {
-      /** Every frame found at start, in order. Reads the files again at each call; only before the first `release`. */
+      /**
+       * Visits every record found at startup, in order. Rereads the files on each call, so use it only before the first
+       * `release`.
+       */
       readonly frames: (visit: FrameVisitor) => void
-      /** Those of the blocks that hold metadata or votes, and few others. */
+      /** Visits the records of the blocks that hold metadata or votes, and of a few other blocks. */
       readonly metadata: (visit: FrameVisitor) => void
-      /** The last run ended with a flush and its mark. */
+      /** Whether the last run synced everything and wrote the clean shutdown mark. */
       readonly cleanStop: boolean
-      /** Bytes of an unfinished last block that were cut. */
+      /** The bytes that were truncated from an incomplete last block. */
       readonly tornBytes: number
-      /** Whether what the frame at `address` says of other files is known to have reached them. */
+      /** Returns whether the direct write recorded at `address` is known to have reached its file. */
       readonly isProven: (address: number) => boolean
     }
     readonly stats: () => WalStats
@@ -251,17 +286,17 @@ export class Wal extends Context.Service<
 >()("chronik/Wal") {}
 
 /**
- * Port up, provided by replication. Called on the committer's fiber, in order, synchronously; must not throw. What they
- * reserve joins the next block.
+ * The WAL's event port, which the replication layer implements. The callbacks run synchronously and in order on the
+ * committer's fiber, and must not throw. Records that they reserve join the next block.
  */
 export class WalEvents extends Context.Service<
   WalEvents,
   {
-    /** A block is durable. */
+    /** Called when a block is durable. */
     readonly committed: (notification: BatchNotification) => void
-    /** Once; no other event follows. */
+    /** Called once, when the WAL fails. No other event follows. */
     readonly failed: (error: WalFailed) => void
-    /** That segment takes no further block and all of it is durable. Follows the `committed` of its last block. */
+    /** Called when a segment accepts no more blocks and is fully durable, after `committed` for its last block. */
     readonly sealed: (sequence: number) => void
   }
 >()("chronik/WalEvents") {}

@@ -1,12 +1,14 @@
 /**
- * The front of the log: places frames into the ring, in the block being built, and hands finished blocks to the committer.
+ * The appender is the front end of the WAL. It places records into the current block in the ring, and passes finished
+ * blocks to the committer.
  *
- * `reserve` is the hot path of the whole node: it writes nine bytes, appends to two typed arrays and allocates nothing. All
- * limits (end of the chunk, of the block, of the filled file, of the pending bytes) are folded into one address, computed
- * when a block is opened; whoever crosses it takes the slow path, which opens the next block or refuses.
+ * `reserve` is the hot path of the whole node: it writes nine bytes, appends to two typed arrays and allocates nothing.
+ * All limits (the end of the chunk, the block and the preallocated file, and the pending bytes) are combined into one
+ * address when a block is opened. A record that crosses this address takes the slow path, which opens the next block or
+ * rejects the record.
  *
- * It deliberately does no I/O and never waits: a refusal is -1, and `onRoom` tells later that a further try is worth it.
- * Blocks are pooled; a block belongs to the committer from `next` until `recycle`.
+ * The appender deliberately does no I/O and never waits. It returns -1 for a rejection, and `Wal.room` later signals
+ * that a retry is worthwhile. Blocks are pooled; a block belongs to the committer from `take` until `recycle`.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import {
@@ -33,13 +35,13 @@ export interface WalBlock {
   count: number
   streams: Uint32Array
   endOffsets: Float64Array
-  /** Pairs of places in the chunk: what the block's CRC leaves out. */
+  /** The ranges that the block's CRC excludes, as pairs of positions in the chunk. */
   readonly gaps: Array<number>
   gapCount: number
   flags: number
-  /** Has to be synced with it. */
+  /** The other files that must be synced with this block. */
   also: Array<AlsoSynced>
-  /** That it speaks of, in other files. */
+  /** The bytes that this block's direct writes put into other files. */
   placedBytes: number
 }
 
@@ -50,18 +52,18 @@ export interface AppenderLimits {
   readonly metadataReserveBytes: number
 }
 
-/** The end of a segment is kept for the mark of a clean stop. */
+/** The space kept at the end of a segment for the clean shutdown mark. */
 const STOP_MARK_BYTES = 2 * BLOCK_ALIGNMENT
-/** Of what may be pending. */
+/** The share of the pending limit above which the WAL is under pressure. */
 const PRESSED_SHARE = 1 / 4
 const NO_BLOCK = -1
 const STREAM_MAX = 0xffffffff
 
 export class WalAppender {
-  /** Everything below is on disk; moved by the committer. */
+  /** The address below which everything is on disk. The committer advances it. */
   durableAddress: number
   readonly frameBytesMax: number
-  /** There is a block to write that was not there before. */
+  /** Called when there is a new block to write. */
   onWork: () => void = () => {}
 
   readonly #ring: CommitRing
@@ -72,25 +74,25 @@ export class WalAppender {
   #open: WalBlock | undefined
   #bytes: Uint8Array
   #chunkBase: number
-  /** End of the last frame, where the next one begins. */
+  /** The end of the last record, where the next one starts. */
   #end: number
-  /** The open block takes frames up to here; -1 when there is none. */
+  /** The address up to which the open block accepts records, or -1 if no block is open. */
   #limit = NO_BLOCK
   #batchLimit = NO_BLOCK
-  /** Of producers' batches, which do not get ahead of the settler. */
+  /** The limit for producers' batches, which must not get too far ahead of the flusher. */
   #producerLimit = NO_BLOCK
   #sequence: number
-  /** In other files, and not yet known to be durable. */
+  /** The directly written bytes that are not yet known to be durable. */
   #placedBytes = 0
   #refused = false
   #full = false
   #stopped = false
-  /** The next block goes into the next segment, however much room there is in this one. */
+  /** Whether the next block goes into the next segment, regardless of the space left in this one. */
   #isEnding = false
 
   constructor(ring: CommitRing, segments: WalSegments, limits: AppenderLimits, lastSequence: number) {
-    assert(limits.pendingBytesMax <= 2 * ring.chunkBytes, "what is pending must leave half of the ring to readers")
-    assert(limits.blockBytesMax <= ring.chunkBytes, "a block lies in one chunk")
+    assert(limits.pendingBytesMax <= 2 * ring.chunkBytes, "pending bytes must leave half of the ring to readers")
+    assert(limits.blockBytesMax <= ring.chunkBytes, "a block must fit into one chunk")
     this.#ring = ring
     this.#segments = segments
     this.#limits = limits
@@ -103,7 +105,7 @@ export class WalAppender {
     this.#bytes = ring.chunkAt(this.#end)
   }
 
-  /** End of everything reserved. */
+  /** The end address of all reserved records. */
   get end(): number {
     return this.#end
   }
@@ -112,7 +114,7 @@ export class WalAppender {
     return this.#end - this.durableAddress
   }
 
-  /** A reservation failed for want of disk space, and there still is none. */
+  /** Whether a reservation failed for lack of disk space, and there is still none. */
   get full(): boolean {
     return this.#full && this.#segments.cannotGrow
   }
@@ -127,7 +129,7 @@ export class WalAppender {
   }
 
   reserve(kind: number, stream: number, length: number, endOffset: number, isCarried = false): number {
-    assert(length >= 0 && stream >= 0 && stream <= STREAM_MAX, "a frame needs a length and a stream of 32 bits")
+    assert(length >= 0 && stream >= 0 && stream <= STREAM_MAX, "a WAL record needs a non-negative length and a 32-bit log id")
     const header = this.#end
     const limit = !isOfRecords(kind) ? this.#limit : isCarried ? this.#batchLimit : this.#producerLimit
     if (header + FRAME_HEADER_BYTES + length > limit) {
@@ -146,7 +148,7 @@ export class WalAppender {
 
   place(stream: number, length: number, endOffset: number, bytes: number, also: ReadonlyArray<AlsoSynced>): number {
     const address = this.reserve(FrameKind.Placed, stream, length, endOffset, true)
-    assert(address >= 0, "who places bytes elsewhere must have asked for room")
+    assert(address >= 0, "space must be checked before a direct write is recorded")
     const block = this.#open!
     block.placedBytes += bytes
     this.#placedBytes += bytes
@@ -177,9 +179,9 @@ export class WalAppender {
     return header + FRAME_HEADER_BYTES
   }
 
-  /** Opens a block with room for such a frame. False, and nothing is changed, when there is none. */
+  /** Opens a block with space for the given record. Returns false, with nothing changed, if there is no space. */
   #openBlock(kind: number, length: number, isCarried: boolean): boolean {
-    assert(length <= this.frameBytesMax, `a frame of the log has at most ${this.frameBytesMax} bytes`)
+    assert(length <= this.frameBytesMax, `a WAL record must not exceed ${this.frameBytesMax} bytes`)
     const size = BLOCK_HEADER_BYTES + FRAME_HEADER_BYTES + length
     let start = alignUp(this.#end)
     const chunkEnd = this.#chunkBase + this.#ring.chunkBytes
@@ -201,7 +203,7 @@ export class WalAppender {
       this.#segments.advance(this.#end)
       this.#isEnding = false
       start = spare.startAddress
-      // The gap is no pending data.
+      // The skipped range does not count as pending data.
       if (!pending) this.durableAddress = start
     } else if (start + size > head.startAddress + head.filled - this.#kept(kind)) return this.#refuseForSegment(kind)
     this.#seal()
@@ -212,20 +214,24 @@ export class WalAppender {
   }
 
   /**
-   * Takes effect with the first frame that finds everything durable and a segment to go on in: the ring would have to jump
-   * over what is in flight. A node that is never so idle fills its segments soon. Nothing happens to an empty one.
+   * Ends the head segment, unless it is empty. This takes effect with the first record that finds everything durable
+   * and a spare segment ready, because the ring cannot skip over data in flight. A node that is never that idle fills
+   * its segments soon anyway.
    */
   endSegment(): void {
     this.#isEnding = this.#end > this.#segments.head.startAddress
   }
 
-  /** Bytes at the end of a segment that a frame of this kind must leave alone. */
+  /** Returns the bytes at the end of a segment that a record of this kind must not use. */
   #tail(kind: number): number {
     const reserved = isOfRecords(kind) && this.#segments.spare === undefined
     return reserved ? Math.max(STOP_MARK_BYTES, this.#limits.metadataReserveBytes) : STOP_MARK_BYTES
   }
 
-  /** The same at the end of the allocated part of the head, on a full disk: the node must still be able to learn of a deletion. */
+  /**
+   * Like `#tail`, but for the end of the head's allocated part on a full disk. The node must still be able to learn of
+   * a deletion.
+   */
   #kept(kind: number): number {
     const { noSpace, isOutOfSpace, spare } = this.#segments
     const isKept = isOfRecords(kind) && (noSpace || isOutOfSpace) && spare === undefined
@@ -249,9 +255,9 @@ export class WalAppender {
   #begin(start: number): void {
     const { chunkBytes } = this.#ring
     const base = start - (start % chunkBytes)
-    // The very first chunk was entered at the start.
+    // The constructor has already entered the very first chunk.
     if (base !== this.#chunkBase) {
-      assert(base - this.durableAddress <= 3 * chunkBytes, "the ring may come round only to bytes that are on disk")
+      assert(base - this.durableAddress <= 3 * chunkBytes, "the ring must overwrite only bytes that are on disk")
       this.#ring.enter(base)
       this.#chunkBase = base
       this.#bytes = this.#ring.chunkAt(base)
@@ -295,7 +301,7 @@ export class WalAppender {
     this.#sealed.push(block)
   }
 
-  /** Where the next block to write lies; undefined when there is none. */
+  /** The segment of the next block to write, or undefined if there is no such block. */
   get nextSegment(): WalSegmentFile | undefined {
     return (this.#sealed[0] ?? this.#open)?.segment
   }
@@ -308,7 +314,7 @@ export class WalAppender {
     return this.#open !== undefined || this.#sealed.length > 0
   }
 
-  /** The next block to write, if need be the one being built. There must be one. */
+  /** Takes the next block to write, sealing the current block if necessary. There must be one. */
   take(): WalBlock {
     if (this.#sealed.length === 0) this.#seal()
     return this.#sealed.shift()!
@@ -320,7 +326,7 @@ export class WalAppender {
     this.#pool.push(block)
   }
 
-  /** Something changed for the better: refusals are worth another try. */
+  /** Called when space may have become available, so rejected reservations are worth retrying. */
   progressed(): void {
     this.#refused = false
     if (!this.#segments.cannotGrow) this.#full = false
@@ -333,9 +339,12 @@ export class WalAppender {
     this.#producerLimit = NO_BLOCK
   }
 
-  /** After `stop` and with nothing pending: an empty block, if the head has room for one. */
+  /**
+   * Returns an empty block for the clean shutdown mark, if the head has space for it. Call it after `stop`, with
+   * nothing pending.
+   */
   stopMark(flags: number): WalBlock | undefined {
-    assert(this.#stopped && !this.hasWork, "the mark of a clean stop is the last block")
+    assert(this.#stopped && !this.hasWork, "the clean shutdown mark must be the last block")
     const { head } = this.#segments
     const start = alignUp(this.#end)
     if (start + BLOCK_HEADER_BYTES > head.startAddress + head.filled) return undefined
@@ -361,7 +370,9 @@ const makeBlock = (segment: WalSegmentFile): WalBlock => ({
   placedBytes: 0
 })
 
-/** Such frames leave the end of a segment to metadata. */
+/**
+ * Returns whether a record of this kind carries record batches. Such records leave the end of a segment to metadata.
+ */
 const isOfRecords = (kind: number): boolean => kind === FrameKind.Batch || kind === FrameKind.Placed
 
 function grow(block: WalBlock): void {

@@ -1,13 +1,14 @@
 /**
- * The back of the log: writes blocks, syncs them and tells.
+ * The committer is the back end of the WAL. It writes blocks, syncs them, and reports when they are durable.
  *
- * One fiber runs `step` whenever a block waits or a sync came back. A step first completes what is durable, in order, then
- * launches what may be launched: header and CRC into the ring, one write on this thread, one sync in the pool. At most two
- * blocks are in flight and both lie in one segment. A block that is still open is launched only at the end of the event
- * loop's turn, so that everything that the turn brings joins it; no timer is involved.
+ * One fiber runs `step` whenever a block is waiting or a sync has returned. A step first completes the durable blocks,
+ * in order. It then launches the blocks that are ready: it puts the header and CRC into the ring, does one write on
+ * this thread, and starts one sync in the thread pool. At most two blocks are in flight, and both are in the same
+ * segment. A block that is still open is launched only at the end of the event-loop tick, so that everything from that
+ * tick joins it. No timer is involved.
  *
- * **Failure** the first refused write or sync fails the log: no later flight completes, even if its own sync said 0, because
- * the kernel reports an error once and then calls the pages clean (rule 34).
+ * **Failure** The first failed write or sync fails the WAL. No later group commit completes, even if its own sync
+ * succeeded, because the kernel reports an error only once and then marks the pages clean (rule 34).
  */
 import { blockCrc, CLEAN_STOP, type Crc32, emptyHeader, encodeHeader, VERSION } from "@chronik-effect/core/wal/Block.ts"
 import { Deferred, Effect, Exit } from "effect"
@@ -34,14 +35,14 @@ export interface CommitterOptions {
   readonly measures: MeasureSet
 }
 
-/** A written block whose sync is under way. Two of them exist and are used in turn. */
+/** A group commit: a written block whose sync is in progress. Two of these objects exist and are reused. */
 interface Flight {
   block: WalBlock | undefined
   writtenAtMicros: number
   durableAtMicros: number
   state: "syncing" | "durable" | "failed"
   error: DiskError | undefined
-  /** Syncs that have not answered yet: of the block itself, and of the files that it speaks of. */
+  /** The number of outstanding syncs, for the block itself and for the files of its direct writes. */
   syncs: number
   readonly synced: (error: DiskError | undefined) => void
 }
@@ -59,7 +60,7 @@ export class WalCommitter {
   frames = 0
   bytes = 0
   lastSyncMicros = 0
-  /** A block is on its way to the disk. */
+  /** Called when a block has been written and is waiting for its sync. */
   onBusy: () => void = () => {}
 
   readonly #disk: Disk["Service"]
@@ -77,12 +78,12 @@ export class WalCommitter {
   readonly #notification: Notification
   #room: Deferred.Deferred<void, WalFailed> | undefined
   #progress: Deferred.Deferred<void, WalFailed> | undefined
-  /** Of the last block written. */
+  /** The CRC of the last block written. */
   #crc: number
   #durableSequence: number
   #syncing = 0
   #onLanded: (() => void) | undefined
-  /** Lowest live segment that no `sealed` was emitted for. */
+  /** The lowest live segment for which `sealed` has not been emitted. */
   #unsealed: WalSegmentFile
 
   constructor(
@@ -116,13 +117,13 @@ export class WalCommitter {
     return this.#flights.length
   }
 
-  /** For how long the oldest block in flight has been on its way to the disk: 0 while there is none. */
+  /** How long the oldest block in flight has been waiting for the disk, or 0 if there is none. */
   get waitingMicros(): number {
     const oldest = this.#flights[0]
     return oldest?.state === "syncing" ? this.#disk.nowMicros() - oldest.writtenAtMicros : 0
   }
 
-  /** The committer's fiber. Ends only by failing. */
+  /** The committer's fiber. It ends only by failing. */
   readonly run: Effect.Effect<never, WalFailed> = Effect.suspend(() => this.#loop())
 
   readonly #loop = Effect.fnUntraced(function* (this: WalCommitter) {
@@ -137,7 +138,8 @@ export class WalCommitter {
     const turnOver = this.#signal.turnEnded
     this.#signal.turnEnded = false
     this.#complete()
-    // Without syncs a launch completes at once, and what its waiters reserve must not keep this loop going.
+    // Without syncs a launch completes immediately, and records that its waiters reserve must not keep this loop
+    // running.
     for (let launches = 0; launches < FLIGHTS_MAX && this.#mayLaunch(turnOver); launches++) {
       this.#launch(this.#appender.take())
       this.#complete()
@@ -145,7 +147,7 @@ export class WalCommitter {
     if (this.#mayLaunch(true)) this.#signal.notifyLater()
   }
 
-  /** Whether the next block may go. Blocks of two segments are never in flight together. */
+  /** Returns whether the next block may be launched. Blocks of two segments are never in flight together. */
   #mayLaunch(turnOver: boolean): boolean {
     if (this.failure !== undefined || this.#flights.length === FLIGHTS_MAX) return false
     const segment = this.#appender.nextSegment
@@ -171,7 +173,7 @@ export class WalCommitter {
       flight.error = undefined
       flight.syncs = 1 + block.also.length
       this.#syncing += flight.syncs
-      // First: nobody else's flight is to wait behind other files for a thread of the pool.
+      // Sync the WAL first, so that it does not wait behind other files for a pool thread.
       block.segment.file.datasync(flight.synced)
       for (const { sync, release } of block.also) {
         sync((error) => {
@@ -231,7 +233,7 @@ export class WalCommitter {
     return flight
   }
 
-  /** Completes flights in order, as far as they are durable. */
+  /** Completes the durable group commits, in order. */
   #complete(): void {
     while (this.failure === undefined && this.#flights.length > 0) {
       const flight = this.#flights[0]!
@@ -240,10 +242,10 @@ export class WalCommitter {
         this.fail(flight.error!.message)
         return
       }
-      // Whoever has the directory by now may have written over it.
+      // If another process owns the directory by now, it may have overwritten this block.
       const lost = this.#options.lockLost()
       if (lost !== undefined) {
-        this.fail(`Nothing more is written: ${lost}.`)
+        this.fail(`Writing has stopped: ${lost}.`)
         return
       }
       this.#flights.shift()
@@ -253,7 +255,7 @@ export class WalCommitter {
   }
 
   #committed(flight: Flight, block: WalBlock): void {
-    // Whoever is told or woken here may reserve, and that makes a new block of this one.
+    // Read these now. Code that is notified below may reserve a record, which reuses this block object.
     const { start, end } = block
     this.#durableSequence = block.sequence
     this.#appender.durableAddress = end
@@ -298,7 +300,7 @@ export class WalCommitter {
     if (progress !== undefined) Deferred.doneUnsafe(progress, Exit.void)
   }
 
-  /** Idempotent: the first reason counts. */
+  /** Fails the WAL. Idempotent: the first reason is kept. */
   fail(reason: string): void {
     if (this.failure !== undefined) return
     const failure = new WalFailed({ reason })
@@ -334,7 +336,7 @@ export class WalCommitter {
     return Deferred.await(this.#progress)
   })
 
-  /** Completes when no sync is under way in the thread pool: before that the files must stay open. */
+  /** Completes when no sync is running in the thread pool. The files must stay open until then. */
   readonly landed: Effect.Effect<void> = Effect.uninterruptible(
     Effect.callback<void>((resume) => {
       if (this.#syncing === 0) resume(Effect.void)
@@ -342,7 +344,10 @@ export class WalCommitter {
     })
   )
 
-  /** Once, after the last flush: the mark that lets the next start trust the end of the log. */
+  /**
+   * Writes the clean shutdown mark, which lets the next startup trust the end of the WAL. Call it once, after the last
+   * sync.
+   */
   markCleanStop(): void {
     this.#appender.stop()
     if (this.failure !== undefined || this.#flights.length > 0 || this.#appender.hasWork) return

@@ -1,4 +1,4 @@
-/** One file of the write-ahead log: its names, and what is known of it. `WalSegments` decides what becomes of it. */
+/** One file of the write-ahead log: its names and its state. `WalSegments` manages its lifecycle. */
 import type { Effect } from "effect"
 import { type Disk, type DiskError, type DiskFile, diskCallback } from "../../io/Disk.ts"
 
@@ -6,16 +6,16 @@ export interface WalSegmentFile {
   readonly sequence: number
   path: string
   readonly file: DiskFile
-  /** Bytes from the start that exist as written zeroes or old blocks. */
+  /** The number of bytes from the start of the file that are written, as zeros or as old blocks. */
   filled: number
-  /** Up to there the file may hold blocks of an earlier use, or of this one once it is released. */
+  /** The position up to which the file may hold blocks from an earlier use or, once it is released, from this use. */
   staleBytes: number
   readonly startAddress: number
-  /** End of the last block; meaningful once it is no longer the head. */
+  /** The end of the last block. Meaningful once the segment is no longer the head. */
   endAddress: number
   sealed: boolean
   released: boolean
-  /** On disk since this start. */
+  /** The number of records written to it since startup. */
   frames: number
 }
 
@@ -31,7 +31,7 @@ export function createSegment(
   return enlist({ file: disk.open(path, "create"), filled: 0, staleBytes: 0 }, sequence, path, segmentBytes)
 }
 
-/** A file under a (new) number: everything that belonged to its last use is forgotten. */
+/** Returns the state of a file under a new sequence number, discarding the state of its previous use. */
 export function enlist(
   from: Pick<WalSegmentFile, "file" | "filled" | "staleBytes">,
   sequence: number,
@@ -53,7 +53,7 @@ export function enlist(
   }
 }
 
-/** Most of a young log is: it need not be written again. */
+/** Returns whether a range is all zeros. That is true for most of a new WAL, which then need not be overwritten. */
 export const isZero = (file: DiskFile, position: number, length: number): boolean => {
   const bytes = Buffer.alloc(length)
   file.read(bytes, 0, length, position)

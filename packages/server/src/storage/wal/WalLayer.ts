@@ -1,8 +1,8 @@
 /**
- * Wires the parts of the write-ahead log into the service `Wal`: recovery, ring, appender, segments, committer.
+ * Builds the `Wal` service from its parts: recovery, ring, appender, segments and committer.
  *
- * At the end of its scope everything reserved is flushed and the clean stop is marked, then the fibers end and the
- * files are closed, in this order.
+ * When its scope closes, it syncs all reserved records, writes the clean shutdown mark, stops the fibers and closes the
+ * files, in that order.
  */
 import { assertGeometry, FrameKind, type Geometry, segmentBytesOf } from "@chronik-effect/core/wal/Block.ts"
 import { Cause, Effect, Layer, Random, type Scope } from "effect"
@@ -21,10 +21,10 @@ import { WalSegments } from "./WalSegments.ts"
 const MIB = 1 << 20
 const TWO_32 = 2 ** 32
 
-/** Of every data directory; only tests use others. */
+/** The geometry of every data directory. Only tests use a different one. */
 export const GEOMETRY: Geometry = { chunkBytes: 16 * MIB, segmentChunks: 4 }
 
-/** Fails with `WalCorrupt` where the log is damaged, and with `DiskError` where it cannot be opened. */
+/** Fails with `WalCorrupt` if the WAL is damaged, and with `DiskError` if it cannot be opened. */
 export const layer = (options: WalOptions): Layer.Layer<Wal, WalCorrupt | DiskError, Disk | WalEvents> =>
   Layer.effect(Wal, make(options))
 
@@ -126,7 +126,7 @@ function assemble(
   return { geometry, log: { ...log, live: [...log.live] }, ring, segments, appender, committer }
 }
 
-/** Finalizers run in reverse: flush and mark, end the fibers, close the files. */
+/** Finalizers run in reverse order: sync and write the mark, stop the fibers, close the files. */
 const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch: DiskWatch) {
   yield* Effect.addFinalizer(() =>
     Effect.andThen(
@@ -140,7 +140,7 @@ const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch
     segments.maintain
   )
   yield* supervise(
-    { name: "wal committer", part: "log", waits: { time: "blocks to write, or the disk" }, restart: "never", onDown },
+    { name: "wal committer", part: "log", waits: { time: "a block to write, or a sync to finish" }, restart: "never", onDown },
     committer.run
   )
   yield* supervise(
@@ -150,7 +150,7 @@ const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch
   yield* Effect.addFinalizer(() =>
     committer.flushed.pipe(
       Effect.andThen(Effect.sync(() => committer.markCleanStop())),
-      Effect.catchCause((cause) => Effect.logError(`The log was not closed cleanly: ${reasonOf(cause)}`))
+      Effect.catchCause((cause) => Effect.logError(`The write-ahead log was not closed cleanly: ${reasonOf(cause)}`))
     )
   )
 })

@@ -1,16 +1,19 @@
 /**
- * Opens the directory of the log: reads what is there, decides what of it is the log, and makes the head of this start.
+ * Opens the WAL directory at startup: reads the files, determines which blocks form the WAL, and creates a new head
+ * segment.
  *
- * Each start goes on in a segment of its own, under a number above all that exist, with a new salt, so that blocks behind
- * the end of the old log can never become part of the new one (rule 32). Files that hold nothing of the log are put aside as
- * free *before* the new head takes its first block: from then on a gap between live files is damage, not history.
+ * Each startup continues in a new segment, with a higher number than all existing ones and a new salt, so that blocks
+ * beyond the end of the old WAL can never become part of the new one (rule 32). Files that hold no part of the WAL are
+ * marked as free *before* the new head gets its first block. From then on, a gap between live files always means
+ * damage.
  *
- * What a process that died had written but not synced is read back from the page cache. Before anybody acts on it, it is
- * written again and synced: a sync alone would not do after one that failed, because the kernel then calls the lost pages
- * clean.
+ * Data that a crashed process wrote but did not sync is read back from the page cache. Before anything acts on it, it
+ * is rewritten and synced. A sync alone would not be enough after a failed sync, because the kernel then marks the lost
+ * pages clean.
  *
- * `start` holds the salt of the last start, 8 bytes and their CRC; losing it only weakens the search for damage.
- * Deliberately not here: what the frames mean. Nothing is kept in memory but the runs.
+ * The file `start` holds the salt of the last startup: 8 bytes and their CRC. Losing it only weakens damage detection.
+ * This module deliberately does not interpret the records, and keeps only the runs (the address ranges of valid blocks)
+ * in memory.
  */
 import { alignUp, type Crc32, type Geometry, segmentBytesOf } from "@chronik-effect/core/wal/Block.ts"
 import {
@@ -27,7 +30,7 @@ import { createSegment, enlist, freeName, liveName, type WalSegmentFile } from "
 import { SLICE_BYTES } from "./WalSegments.ts"
 
 export interface OpenedLog {
-  /** Sealed segments in order, then the empty head. */
+  /** The sealed segments in order, followed by the empty head. */
   readonly live: Array<WalSegmentFile>
   readonly free: Array<WalSegmentFile>
   readonly runs: ReadonlyArray<Run>
@@ -43,7 +46,7 @@ const START_FILE = "start"
 const LIVE = /^(\d{20})\.wal$/
 const FREE = /^(\d{20})\.free$/
 const PEEK_BYTES = 64
-/** Chunks are read in pieces of this size. */
+/** Chunks are read in windows of this size. */
 const WINDOW_BYTES = 1 << 18
 const NOTHING = new Uint8Array(WINDOW_BYTES)
 
@@ -54,7 +57,7 @@ interface Found {
   readonly size: number
 }
 
-/** Throws `WalCorrupt` and `DiskError`. */
+/** Opens and recovers the WAL. Throws `WalCorrupt` or `DiskError`. */
 export function openLog(
   disk: Disk["Service"],
   directory: string,
@@ -80,9 +83,9 @@ export function openLog(
     if (files.length + freeFiles.length === 0)
       throw refuse(new WalCorrupt({ path: directory, reason: "All of its segments are missing." }))
     const position = expectedEnd % segmentBytes
-    // The start of a segment was an empty head, which proves no block.
+    // An address at the start of a segment was an empty head, which does not prove that any block existed.
     if (position > 0 && (scan.runs.at(-1)?.end ?? 0) < expectedEnd) {
-      const reason = "The checkpoint shows that the log was on disk up to there, but it ends earlier."
+      const reason = "The checkpoint shows that the log was durable up to that position, but the log ends earlier."
       throw refuse(corruptAt(disk, directory, { segment: Math.floor(expectedEnd / segmentBytes), position, reason }))
     }
   }
@@ -98,13 +101,15 @@ export function openLog(
     free.push(asideOf(found, path, segmentBytes))
   }
   live.push(makeHead(disk, directory, next, free, segmentBytes))
-  // Its sync of the directory also makes the new names durable, before any block can be.
+  // This also syncs the directory, which makes the new names durable before any block can be.
   writeSalt(disk, directory, salt, crc32)
   const { runs, unprovenOfAll, metadataBlocks, lastSequence, lastCrc, cleanStop, tornBytes } = scan
   return { live, free, runs, unprovenOfAll, metadataBlocks, lastSequence, lastCrc, cleanStop, tornBytes }
 }
 
-/** Visits the frames of the blocks that hold metadata, and changes nothing. Throws `WalCorrupt` and `DiskError`. */
+/**
+ * Visits the records of the blocks that hold metadata, without changing anything. Throws `WalCorrupt` or `DiskError`.
+ */
 export function visitMetadata(disk: Disk["Service"], directory: string, geometry: Geometry, visit: FrameVisitor): void {
   const files = findAll(disk, directory, disk.list(directory), LIVE, "read")
   try {
@@ -160,13 +165,13 @@ function sourceOf(files: ReadonlyArray<Found>, geometry: Geometry, salt: Salt | 
 }
 
 /**
- * One chunk at a time in memory. Most of a young log is zeroes, and so is fresh memory: windows of zeroes are not copied, so
- * that memory which nothing stands in is never touched.
+ * Holds one chunk in memory at a time. Most of a new WAL is zeros, as is fresh memory, so windows of zeros are not
+ * copied and their pages are never touched.
  */
 class ChunkImage {
   readonly #bytes: Uint8Array
   readonly #window: Uint8Array
-  /** Windows below hold what was read before. */
+  /** The position below which the buffer holds data from an earlier read. */
   #written = 0
 
   constructor(chunkBytes: number) {
@@ -179,7 +184,7 @@ class ChunkImage {
     const window = this.#window
     const stale = this.#written
     for (let at = 0; at < bytes.length; at += window.length) {
-      // That memory is in use already: what comes there need not be looked at first.
+      // This memory has already been touched, so read into it without checking for zeros.
       if (at + window.length <= stale) {
         const length = file.read(bytes, at, window.length, position + at)
         if (length < window.length) return bytes.subarray(0, at + length)
@@ -206,7 +211,7 @@ function secure(live: ReadonlyArray<WalSegmentFile>, unproven: ReadonlyArray<Run
   }
 }
 
-/** Files with a part in the chain. */
+/** Returns the files that hold part of the block chain. */
 function liveOf(files: ReadonlyArray<Found>, runs: ReadonlyArray<Run>, segmentBytes: number): Array<WalSegmentFile> {
   const live: Array<WalSegmentFile> = []
   for (const found of files) {
@@ -223,7 +228,7 @@ function liveOf(files: ReadonlyArray<Found>, runs: ReadonlyArray<Run>, segmentBy
 const asideOf = (found: Found, path: string, segmentBytes: number) =>
   enlist(used(found.file, Math.min(found.size, segmentBytes)), found.sequence, path, segmentBytes)
 
-/** Nobody remembers what it held. */
+/** The file's earlier content is unknown, so all of it counts as stale. */
 const used = (file: DiskFile, bytes: number) => ({ file, filled: bytes, staleBytes: bytes })
 
 function makeHead(
@@ -240,7 +245,7 @@ function makeHead(
     recycled === undefined
       ? createSegment(disk, sequence, path, segmentBytes)
       : enlist(recycled, sequence, path, segmentBytes)
-  // A start writes before the maintainer begins, and a crash may have left a spare without any of its zeroes.
+  // Startup writes before the maintainer starts, and a crash may have left a spare without any of its zeros.
   const length = Math.min(SLICE_BYTES, segmentBytes)
   if (head.filled < length) {
     head.file.allocate(head.filled, length - head.filled)
@@ -268,7 +273,7 @@ function writeSalt(disk: Disk["Service"], directory: string, salt: Salt, crc32: 
   writeWhole(disk, directory, START_FILE, bytes)
 }
 
-/** Visits every frame of the runs, reading the files again: they were checked when the log was opened. */
+/** Visits every record of the runs by rereading the files. They were verified when the WAL was opened. */
 export function visitLog(log: Pick<OpenedLog, "live" | "runs">, geometry: Geometry, visit: FrameVisitor): void {
   const segmentBytes = segmentBytesOf(geometry)
   const bytes = new Uint8Array(log.runs.reduce((most, run) => Math.max(most, run.end - run.start), 0))
@@ -276,7 +281,7 @@ export function visitLog(log: Pick<OpenedLog, "live" | "runs">, geometry: Geomet
   for (const run of log.runs) {
     const sequence = Math.floor(run.start / segmentBytes)
     const segment = log.live.find((one) => one.sequence === sequence)
-    if (segment === undefined) throw new Error(`Segment ${sequence} of the log was released before it was read back.`)
+    if (segment === undefined) throw new Error(`Segment ${sequence} of the write-ahead log was released before it was read back.`)
     const length = segment.file.read(bytes, 0, run.end - run.start, run.start - segment.startAddress)
     for (let at = 0; at < length; ) {
       const end = at + view.getUint32(at + 40, true)

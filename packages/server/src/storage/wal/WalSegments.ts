@@ -1,32 +1,34 @@
 /**
- * The files of the write-ahead log.
+ * Manages the files of the write-ahead log.
  *
- * `<sequence, 20 digits>.wal` are live segments, the highest of them the head (or the spare made ready to follow it);
- * `<sequence>.free` wait to be recycled. A file is filled with written zeroes once and from then on only overwritten and
- * renamed, because a write into a growing file pays the journal of the file system at each sync.
+ * `<sequence, 20 digits>.wal` files are live segments. The highest is the head, or a spare that is ready to follow it.
+ * `<sequence>.free` files are waiting to be recycled. A file is filled with zeros once, and after that is only
+ * overwritten and renamed, because syncing a growing file goes through the file system's journal every time.
  *
- * States: spare → head → sealed → released → spare under the next number, or free where there are enough spares. A spare may
- * follow the head as soon as a part of it is filled and its name is durable. Frames are reserved only where the file is filled,
- * so that a full disk is met here and never by the write of a block.
+ * **States** spare → head → sealed → released → spare under the next number, or free if there are enough spares. A
+ * spare may follow the head as soon as part of it is filled and its name is durable. Records are reserved only in the
+ * filled part of a file, so a full disk is detected here and never by a block write.
  *
- * Filling keeps ahead of the writer, in slices: an eighth of a segment and as much again as was written. So a broker with
- * little to keep takes little of the disk, and one with much has a whole segment and a spare before it needs them.
+ * **Filling** stays ahead of the writer, in slices, by an eighth of a segment plus as much as has been written. A
+ * broker with little data therefore uses little disk space, and a busy one has a whole segment and a spare before it
+ * needs them.
  *
- * Released segments leave in order, lowest first, each rename synced before its number can matter: what is on disk is
- * always one contiguous stretch of the log.
+ * **Recycling** Released segments are recycled in order, lowest first, and each rename is synced before its number can
+ * matter. The files on disk therefore always form one contiguous range of the WAL.
  *
- * A quarter of the segments may wait for the settler, since what it copies late it may not have to copy at all: a start after a crash
- * reads them all, so not more. When all but two wait, producers get as much room as it makes, while it makes it (`producerEnd`): a whole
- * segment at a time would stop them for as long.
+ * **Backpressure** A quarter of the segments may wait for the flusher, because data that is flushed late may not have
+ * to be flushed at all. The share is no larger because crash recovery reads all of them. Once all but two segments are
+ * waiting, producers get space gradually, as fast as the flusher frees it (`producerEnd`). Freeing a whole segment at a
+ * time would stall them for the whole flush.
  *
- * Frames other than records are *essential*: they are how a node frees space, and how the metadata that the settler waits for gets
- * committed. They get a segment beyond `segmentsMax`, and on a full disk they get space from the reserve.
+ * **Essential records** are all WAL records other than batches. They are how a node frees space, and how the metadata
+ * that the flusher waits for gets committed. They may use a segment beyond `segmentsMax`, and on a full disk they get
+ * space from the reserve.
  *
- * The maintainer begins when the blocks of the node's start are on disk, or with the first frame that finds no room: before
- * that its writes and syncs would only stand in the way of the start.
- *
- * The maintainer's fiber (`maintain`) owns spare, free and every file operation but block writes, syncs and reads. No space
- * (or no descriptor) left is waited out, a second at a time; any other refusal ends the log.
+ * **The maintainer** is a fiber (`maintain`) that owns the spare and free files, and does every file operation except
+ * block writes, syncs and reads. It starts once the blocks from node startup are on disk, or when a record first finds
+ * no space; before that, its writes and syncs would only delay startup. If disk space or descriptors run out, it
+ * retries every second. Any other error fails the WAL.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Deferred, Effect, Exit } from "effect"
@@ -39,9 +41,9 @@ export interface SegmentLimits {
   readonly directory: string
   readonly segmentBytes: number
   readonly segmentsMax: number
-  /** Whether names and zeroes have to reach the disk. */
+  /** Whether file names and zero fills must be synced. */
   readonly syncs: boolean
-  /** The maintainer begins when so many blocks are on disk. */
+  /** The maintainer starts once this many blocks are on disk. */
   readonly startBlocks: number
 }
 
@@ -51,66 +53,72 @@ interface Erasure {
   segments: ReadonlyArray<WalSegmentFile> | undefined
 }
 
-/** One step of the filler: short enough not to be seen in the latency of a commit. */
+/** The size of one fill step, which is small enough not to affect commit latency. */
 export const SLICE_BYTES = 1 << 20
 const SPARES_MAX = 2
-/** Segments that producers leave to the settler's own frames, and to the one that it has in hand. */
+/** The segments that producers leave for the flusher's own records and for the segment being flushed. */
 const KEPT_SEGMENTS = 2
-/** Of the segments that there may be. */
+/** The share of `segmentsMax` that may wait to be flushed. */
 const LATE_SHARE = 1 / 4
-/** Until the end of a segment's settling the last of it counts as not done. */
+/** The cap on flush progress: the last part of a segment counts as unflushed until the whole flush ends. */
 const PART_MAX = 0.95
-/** Of the head, filled ahead of what was written. */
+/** The share of the head that is filled ahead of the written data. */
 const AHEAD_SHARE = 1 / 8
-/** Of the head, written: from here on a spare is worth its place on the disk. */
+/** Once this share of the head is written, a spare is worth its disk space. */
 const SPARE_SHARE = 1 / 4
 /**
- * Recycled files beyond this are removed. On a disk with much room only after a quiet time: the next burst would have to fill them
- * again, and write each of its bytes once more for that.
+ * Recycled files beyond this number are removed. With ample disk space, that happens only after a quiet period, because
+ * the next burst would have to fill them again and so write each byte one extra time.
  */
 const FREE_MAX = 3
 const SURPLUS_KEPT_FOR = "1 minute"
-/** Much room: so many times the largest log. */
+/** Disk space is ample if it is this many times the maximum WAL size. */
 const ROOM_LOGS = 16
-/** Of a segment: allocated ahead before a log that ran out of space counts as having room again. */
+/** The share of a segment that must be allocated ahead before a WAL that ran out of space counts as recovered. */
 const RECOVERED_SHARE = 1 / 4
 const RETRY_AFTER_NO_SPACE = "1 second"
 
-/** Codes that time or an operator can heal; a write that is cut short was cut by a full disk. */
+/** Returns whether time or an operator can resolve the error. A short write is caused by a full disk. */
 const isShortage = (error: DiskError) => ["ENOSPC", "EDQUOT", "ESHORT", "EMFILE", "ENFILE"].includes(error.code)
 
 export class WalSegments {
-  /** Ascending; the last one is the head. */
+  /** The live segments in ascending order. The last one is the head. */
   readonly live: Array<WalSegmentFile>
   readonly free: Array<WalSegmentFile>
-  /** Ready to follow the head, in order: the syncs of the directory that one costs must not be waited for at full speed. */
+  /**
+   * The segments that are ready to follow the head, in order. They are prepared early so that a busy WAL does not wait
+   * for their directory syncs.
+   */
   readonly #spares: Array<WalSegmentFile> = []
-  /** Somebody waits for a filled file: be quick rather than gentle. */
+  /** Whether a writer is waiting for a filled file, so that filling should be fast instead of gentle. */
   demanded = false
-  /** Sealed segments that may wait until there is time to settle them. */
+  /** The number of sealed segments that may wait for a quiet time to be flushed. */
   readonly lateMax: number
-  /** Of `live`, from the first on. */
+  /** The number of released segments at the start of `live`. */
   #released = 0
-  /** Of the oldest segment that is not released. */
+  /** The flushed fraction of the oldest unreleased segment. */
   #settledPart = 0
   #begun = false
   #blocks = 0
   #placedBytes = 0
-  /** End of the newest block on disk. */
+  /** The end of the newest block on disk. */
   #written = 0
-  /** The last attempt to make or fill a file met a full disk. */
+  /** Whether the last attempt to create or fill a file hit a full disk. */
   noSpace = false
-  /** The error that last kept a file from being made or filled, or a segment from being settled. */
+  /** The error that last kept a file from being created or filled, or a segment from being flushed. */
   shortage = ""
-  /** Where the log ended when a frame was rejected for lack of space; undefined once there is ample room again. */
+  /** The WAL's end address when a record was rejected for lack of space. Undefined once there is ample space again. */
   #ranOutAt: number | undefined
-  /** An essential frame waits for room. */
+  /** Whether an essential record is waiting for space. */
   #isEssential = false
   #isReportingFailure = false
   #turnSinceMicros: number | undefined
-  /** The maintainer begins a disk operation, or the log has run out of space. */
+  /** Called when the maintainer starts a disk operation or the WAL runs out of space. */
   onBusy: () => void = () => {}
-  /** Something was made, freed, or found impossible: whoever waits for room should look again. */
+  /**
+   * Called when space was allocated or freed, or an attempt failed. Writers that are waiting for space should check
+   * again.
+   */
   onProgress: () => void = () => {}
 
   readonly #disk: Disk["Service"]
@@ -120,7 +128,7 @@ export class WalSegments {
   readonly #bySequence = new Map<number, WalSegmentFile>()
 
   constructor(disk: Disk["Service"], limits: SegmentLimits, live: Array<WalSegmentFile>, free: Array<WalSegmentFile>) {
-    assert(live.length > 0, "the log needs a head segment")
+    assert(live.length > 0, "the WAL needs a head segment")
     this.#disk = disk
     this.#limits = limits
     this.live = live
@@ -129,7 +137,7 @@ export class WalSegments {
     for (const segment of live) this.#bySequence.set(segment.sequence, segment)
   }
 
-  /** Follows the head at once, if there is one. */
+  /** The segment that follows the head next, if there is one. */
   get spare(): WalSegmentFile | undefined {
     return this.#spares[0]
   }
@@ -138,12 +146,15 @@ export class WalSegments {
     return this.live[this.live.length - 1]!
   }
 
-  /** More segments wait than may: the settler is always at work, and further ones would have to be filled first. */
+  /**
+   * Whether more segments are waiting than intended. The flusher is then always busy, and further segments would have
+   * to be filled first.
+   */
   get isPressed(): boolean {
     return this.live.length > this.lateMax + 2
   }
 
-  /** The disk has no space for another file, or the log has all its segments and the settler cannot empty one. */
+  /** Whether the disk has no space for another file, or the WAL is at its segment limit and the flusher is stuck. */
   get cannotGrow(): boolean {
     const isStuck = this.#settledPart === Number.POSITIVE_INFINITY && this.live.length >= this.#limits.segmentsMax
     return this.noSpace || isStuck
@@ -158,7 +169,7 @@ export class WalSegments {
     this.onBusy()
   }
 
-  /** For how long the maintainer's current step has been running. */
+  /** How long the maintainer's current step has been running. */
   get waitingMicros(): number {
     return this.#turnSinceMicros === undefined ? 0 : this.#disk.nowMicros() - this.#turnSinceMicros
   }
@@ -167,7 +178,7 @@ export class WalSegments {
     return Math.max(2, this.#limits.segmentsMax - KEPT_SEGMENTS)
   }
 
-  /** Producers' batches end here: it moves while the settler works. */
+  /** The address limit for producers' batches. It advances as the flusher works. */
   get producerEnd(): number {
     const { segmentBytes } = this.#limits
     const waiting = this.live.length - 1 - this.#released
@@ -185,10 +196,10 @@ export class WalSegments {
     return this.#bySequence.get(sequence)
   }
 
-  /** The spare becomes the head. `endAddress` is where the old head's last block ends. */
+  /** Makes the spare the head. `endAddress` is the end of the old head's last block. */
   advance(endAddress: number): WalSegmentFile {
     const next = this.#spares.shift()
-    assert(next !== undefined, "the log can go on only into a segment that is ready")
+    assert(next !== undefined, "the WAL can advance only into a segment that is ready")
     this.head.endAddress = endAddress
     this.live.push(next)
     this.#bySequence.set(next.sequence, next)
@@ -206,7 +217,7 @@ export class WalSegments {
     this.#signal.notifyLater()
   }
 
-  /** See `Wal.erase`. `headEnd`: the address from which on nothing of the head is in use. */
+  /** See `Wal.erase`. `headEnd` returns the address from which the head is unused. */
   erase(headEnd: () => number): Effect.Effect<void> {
     return Effect.suspend(() => {
       const done = Deferred.makeUnsafe<void>()
@@ -217,7 +228,7 @@ export class WalSegments {
     })
   }
 
-  /** Called with every block that is on disk. */
+  /** Called for every block that is durable. */
   blockDone(endAddress: number): void {
     this.#written = endAddress
     if (!this.#begun) {
@@ -225,14 +236,14 @@ export class WalSegments {
     } else if (this.#wanted !== undefined) this.#signal.notifyLater()
   }
 
-  /** So many bytes more went into other files. */
+  /** Counts bytes that were written directly to other files. */
   placed(bytes: number): void {
     const keptMuch = this.#keepsMuch
     this.#placedBytes += bytes
     if (!keptMuch && this.#keepsMuch) this.#signal.notifyLater()
   }
 
-  /** A directory that holds more than a segment is worth a reserve. */
+  /** Whether the directory holds more than a segment of data, which makes a reserve worthwhile. */
   get #keepsMuch(): boolean {
     return this.head.sequence > 0 || this.#placedBytes > this.#limits.segmentBytes
   }
@@ -243,12 +254,15 @@ export class WalSegments {
     this.#signal.notifyLater()
   }
 
-  /** Asked again after each step that was not enough: the maintainer may have gone to sleep in between. */
+  /**
+   * Requests space urgently. It is called again after each step that was not enough, because the maintainer may have
+   * gone to sleep in between.
+   */
   demand(isEssential: boolean): void {
     this.demanded = true
     this.#isEssential ||= isEssential
     this.#begin()
-    // Waiters that retry on the news of a failure would keep the maintainer spinning.
+    // Waiters that retry when they are notified of a failure would keep the maintainer spinning.
     if (!this.#isReportingFailure) this.#signal.notifyLater()
   }
 
@@ -258,7 +272,7 @@ export class WalSegments {
     }
   }
 
-  /** The maintainer. Fails only with what waiting cannot heal. */
+  /** The maintainer's fiber. It fails only on errors that waiting cannot resolve. */
   readonly maintain: Effect.Effect<never, DiskError> = Effect.suspend(() => this.#loop())
 
   readonly #loop = Effect.fnUntraced(function* (this: WalSegments) {
@@ -296,11 +310,11 @@ export class WalSegments {
     return syncs && (this.#disk.space(directory)?.usableBytes ?? 0) >= ROOM_LOGS * segmentsMax * segmentBytes
   }
 
-  /** One small piece of work, or none to do. */
+  /** Does one small piece of work, if there is any. */
   readonly #turn = Effect.fnUntraced(function* (this: WalSegments): Effect.fn.Return<"worked" | "idle", DiskError> {
     if (this.#hasRecovered) this.#ranOutAt = undefined
     const wanted = this.#wanted
-    // The log has moved on to recycled segments and needs no new space.
+    // The WAL has moved on to recycled segments and needs no new space.
     const isRelieved = this.noSpace && this.spare?.filled === this.#limits.segmentBytes
     if (wanted === "recycle") yield* this.#recycle()
     else if (wanted === "spare") yield* this.#makeSpare()
@@ -313,8 +327,8 @@ export class WalSegments {
   })
 
   /**
-   * What is to be done next: a file means that it is to be filled. Whoever waits for room gets all there can be; so does a full
-   * disk, because only another attempt shows that it has space again.
+   * The next task; a file means that it should be filled. If a writer is waiting for space, everything possible is
+   * filled. The same applies to a full disk, because only another attempt shows whether it has space again.
    */
   get #wanted(): "recycle" | "spare" | WalSegmentFile | undefined {
     if (this.live.length > 1 && this.live[0]!.released) return "recycle"
@@ -325,7 +339,8 @@ export class WalSegments {
     const ahead = pressing ? segmentBytes : 2 * written + segmentBytes * AHEAD_SHARE
     if (head.filled < Math.min(segmentBytes, ahead)) return head
     const isNear = pressing || written >= segmentBytes * SPARE_SHARE
-    // Who rids the log of old bytes ends the head early, however little is in it: a beginning to go on in is enough.
+    // The eraser ends the head early, however little it holds, and needs only the first slice of a spare to continue
+    // in.
     if (!isNear && this.#erasures.length === 0) return undefined
     if (this.#spares.length === 0) return this.live.length < segmentsMax || this.#isEssential ? "spare" : undefined
     const enough = isNear ? segmentBytes : Math.min(SLICE_BYTES, segmentBytes)
@@ -336,7 +351,10 @@ export class WalSegments {
     return this.#isEssential && this.isOutOfSpace
   }
 
-  /** An unfinished spare does not count, because the next failure removes it. A whole one has room for any frame that waits. */
+  /**
+   * Whether the WAL has space again. An unfinished spare does not count, because the next failure removes it. A
+   * complete spare has space for any waiting record.
+   */
   get #hasRecovered(): boolean {
     const { segmentBytes, segmentsMax } = this.#limits
     if (this.#ranOutAt === undefined || this.live.length >= segmentsMax) return false
@@ -354,16 +372,22 @@ export class WalSegments {
     this.onProgress()
   }
 
-  /** One slice; synced at once, so that no commit's sync has to carry 64 MiB of zeroes, unless somebody waits for it. */
+  /**
+   * Fills one slice. Unless a writer is waiting, it is synced immediately, so that no commit's sync has to write 64 MiB
+   * of zeros.
+   */
   readonly #fillGently = Effect.fnUntraced(function* (this: WalSegments, segment: WalSegmentFile) {
     yield* this.#fill(segment)
     if (this.#limits.syncs && !this.demanded) yield* synced(segment.file)
     else yield* Effect.yieldNow
   })
 
-  /** One slice, from the end of what is stale down: the writer of the head comes from the other side. */
+  /**
+   * Erases one slice, working backward from the end of the stale range, because the head is written from the other end.
+   */
   readonly #eraseSome = Effect.fnUntraced(function* (this: WalSegments, erasure: Erasure) {
-    // Those of now, after what was released has been recycled. What a busy log recycles later it also overwrites.
+    // Fix the list now, after the released segments have been recycled. A busy WAL overwrites any segment that it
+    // recycles later.
     erasure.segments ??= [this.head, ...this.#spares, ...this.free]
     const usedBytes = (one: WalSegmentFile) => (one === this.head ? erasure.headEnd() - one.startAddress : 0)
     const isUnused = (one: WalSegmentFile) => one === this.head || this.#spares.includes(one) || this.free.includes(one)
@@ -375,7 +399,7 @@ export class WalSegments {
     }
     const from = Math.max(usedBytes(segment), segment.staleBytes - SLICE_BYTES)
     const length = segment.staleBytes - from
-    // In one turn: the next block may be written there.
+    // Do this synchronously, because the next block may be written there.
     const isWritten = yield* attemptDisk(() => {
       if (isZero(segment.file, from, length)) return false
       segment.file.allocate(from, length)
@@ -386,7 +410,9 @@ export class WalSegments {
     else yield* Effect.yieldNow
   })
 
-  /** In the thread pool: while the file system's journal is being written a file that grows has to wait. */
+  /**
+   * Fills one slice in the thread pool, because a growing file has to wait while the file system writes its journal.
+   */
   readonly #fill = Effect.fnUntraced(function* (this: WalSegments, segment: WalSegmentFile) {
     const { directory, segmentBytes } = this.#limits
     const drawn = this.#mayDraw ? yield* attemptDisk(() => drawOnReserve(this.#disk, directory, segmentBytes)) : 0
@@ -398,7 +424,10 @@ export class WalSegments {
     segment.filled += length
   })
 
-  /** One slice of the reserve. False when it is whole, or the disk has no room for it: it is tried again later. */
+  /**
+   * Grows the reserve by one slice. Returns false if it is complete, or if the disk has no space, in which case it is
+   * retried later.
+   */
   readonly #reserveGrown: Effect.Effect<boolean, DiskError> = Effect.suspend(() =>
     Effect.gen({ self: this }, function* (this: WalSegments) {
       const { directory, segmentBytes, syncs } = this.#limits
@@ -413,7 +442,10 @@ export class WalSegments {
     })
   ).pipe(Effect.catch((error) => (isShortage(error) ? Effect.succeed(false) : Effect.fail(error))))
 
-  /** One at a time: a crash may keep a later change of names and lose an earlier one until the directory is synced. */
+  /**
+   * Recycles one segment at a time, because until the directory is synced, a crash may keep a later rename and lose an
+   * earlier one.
+   */
   readonly #recycle = Effect.fnUntraced(function* (this: WalSegments) {
     const segment = this.live[0]!
     segment.staleBytes = Math.max(segment.staleBytes, segment.endAddress - segment.startAddress)
@@ -425,7 +457,7 @@ export class WalSegments {
     if (spare !== undefined) this.#spares.push(spare)
   })
 
-  /** Answers the spare that it has become, if one is wanted. */
+  /** Turns a released segment into a spare and returns it, if one is needed. Otherwise frees or removes the file. */
   readonly #takeOut = Effect.fnUntraced(function* (this: WalSegments, segment: WalSegmentFile) {
     if (this.#spares.length < SPARES_MAX) return yield* attemptDisk(() => this.#rename(segment))
     if (this.free.length < FREE_MAX || this.#hasMuchRoom) {
@@ -437,7 +469,10 @@ export class WalSegments {
     return undefined
   })
 
-  /** A file that somebody has deleted was still read through its descriptor, and nothing in it is needed any more. */
+  /**
+   * Tolerates a file that was deleted externally. It stayed readable through its descriptor, and its content is no
+   * longer needed.
+   */
   #unlessDeleted<A>({ file, path }: WalSegmentFile, renamed: Effect.Effect<A, DiskError>) {
     return Effect.catchIf(
       renamed,
@@ -445,14 +480,17 @@ export class WalSegments {
       () => {
         file.close()
         return Effect.as(
-          Effect.logWarning(`${path} was deleted while the node ran. Its records are stored elsewhere by now.`),
+          Effect.logWarning(`${path} was deleted while the node was running. Its records are already stored elsewhere.`),
           undefined
         )
       }
     )
   }
 
-  /** Closed first: whoever lets go of a file last has to free its blocks, and that is to be the thread pool. */
+  /**
+   * Closes the file before removing it: dropping the last reference frees its blocks, and that should happen in the
+   * thread pool.
+   */
   #removed({ file, path }: WalSegmentFile): Effect.Effect<void, DiskError> {
     return Effect.suspend(() => {
       file.close()
@@ -489,7 +527,7 @@ export class WalSegments {
     return segment
   })
 
-  /** Gives the space back: settling and metadata need it more than an unfinished spare. */
+  /** Removes an unfinished spare, because flushing and metadata need its space more. */
   readonly #dropSpare = Effect.fnUntraced(function* (this: WalSegments) {
     const spare = this.#spares.at(-1)
     if (spare === undefined || spare.filled === this.#limits.segmentBytes) return

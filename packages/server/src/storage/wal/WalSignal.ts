@@ -1,21 +1,21 @@
 /**
- * Wakes one fiber, without loss: a signal that comes while the fiber is at work is kept, and any number of signals until it
- * waits again are one.
+ * A signal that wakes one fiber and is never lost. A signal that arrives while the fiber is busy is kept, and all
+ * signals until it waits again count as one.
  *
- * `notify` runs the waiter inside the caller (a disk's callback); `notifyLater` once this turn of the event loop is over, by
- * the scheduler of the waiting fiber, so that everything of one turn is seen together.
+ * `notify` runs the waiter synchronously in the caller (a disk callback). `notifyLater` runs it at the end of the
+ * event-loop tick, through the waiting fiber's scheduler, so that it sees everything from that tick together.
  */
 import { Effect, Scheduler } from "effect"
 
 export class Signal {
-  /** A turn of the event loop ended since somebody last cleared this. */
+  /** Whether an event-loop tick has ended since this flag was last cleared. */
   turnEnded = false
   #resume: ((effect: Effect.Effect<void>) => void) | undefined
   #pending = false
   #scheduled = false
   #dispatcher: Scheduler.SchedulerDispatcher | undefined
 
-  /** One fiber at a time. */
+  /** Waits for a signal. Only one fiber may wait at a time. */
   readonly wait: Effect.Effect<void> = Effect.flatMap(Scheduler.Scheduler, (scheduler) =>
     Effect.callback<void>((resume) => {
       this.#dispatcher ??= scheduler.makeDispatcher()
