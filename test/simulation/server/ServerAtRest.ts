@@ -5,6 +5,7 @@ import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
@@ -37,6 +38,10 @@ export const restless = (nodes: ReadonlyArray<ServerNode>): string | undefined =
     const missing = partitionRestless(serving, place)
     if (missing !== undefined) return `${nameOf(place)}: ${missing}`
   }
+  for (const { node, services } of serving) {
+    const parts = Context.get(services, Fibers).parts()
+    if (parts.find(({ part }) => part === "partitions")?.mailbox !== 0) return `node ${node} has queued appends`
+  }
   return metadataRestless(serving)
 }
 
@@ -65,7 +70,6 @@ const partitionRestless = (nodes: ReadonlyArray<Serving>, { topic, partition }: 
     if (highWatermark !== logEndOffset) return `node ${node} has ${highWatermark} committed of ${logEndOffset}`
     if (replica.lastStableOffset !== highWatermark) return `node ${node} has a transaction that does not end`
     if (replica.parkedReaders > 0) return `node ${node} has readers that wait, and there are none`
-    if (replica.mailboxDepth > 0) return `node ${node} has appends that wait`
   }
   return undefined
 }

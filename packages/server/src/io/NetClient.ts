@@ -161,7 +161,7 @@ const JOINED_BYTES_MAX = 16 * 1024
 const joined = new Uint8Array(JOINED_BYTES_MAX)
 
 const attach = (socket: net.Socket, handlers: ClientSocketHandlers, isPlain: boolean): ClientSocket => {
-  let reason = "closed by the peer"
+  let reason = "the peer closed it"
   socket.on("error", (error: NodeJS.ErrnoException) => {
     reason = error.code ?? error.message
   })
@@ -189,7 +189,7 @@ const attach = (socket: net.Socket, handlers: ClientSocketHandlers, isPlain: boo
     },
     bufferedBytes: () => socket.writableLength,
     close: () => {
-      reason = "closed locally"
+      reason = "it was closed locally"
       socket.destroy()
     }
   }

@@ -74,11 +74,11 @@ class Pipe implements NetSocket, ClientSocket {
   }
 
   endWriting(): void {
-    runtime.afterCallback(() => this.#end("closed by the broker"))
+    runtime.afterCallback(() => this.#end("the broker closed it"))
   }
 
   destroy(): void {
-    runtime.afterCallback(() => this.#end("closed by the broker"))
+    runtime.afterCallback(() => this.#end("the broker closed it"))
   }
 
   readonly #deliver = (): void => {
@@ -102,7 +102,7 @@ class Pipe implements NetSocket, ClientSocket {
   }
 
   close(): void {
-    runtime.afterCallback(() => this.#end("closed locally"))
+    runtime.afterCallback(() => this.#end("it was closed locally"))
   }
 
   #end(reason: string): void {

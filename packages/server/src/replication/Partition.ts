@@ -216,9 +216,6 @@ export class Partition {
     if (this.#charge !== undefined) return this.#charge.replica.refusal(true) === "not-enough-replicas"
     return this.inSyncReplicas < Math.min(this.settings.minInsyncReplicas, this.replicas)
   }
-  get mailboxDepth(): number {
-    return this.#mailbox === undefined ? 0 : Queue.sizeUnsafe(this.#mailbox)
-  }
 
   /**
    * Appends immediately if nothing is queued and the ring has space; otherwise queues the append in the mailbox.

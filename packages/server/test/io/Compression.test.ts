@@ -1,12 +1,13 @@
 import { deflateRawSync, gzipSync, zstdCompressSync } from "node:zlib"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { acceptRecords } from "@chronik-effect/core/record/Acceptance.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { CODEC_NAMES, Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
-import { validateProduceBatch } from "@chronik-effect/core/record/Validation.ts"
+import { makeRejection, validateHeader, validatePlace } from "@chronik-effect/core/record/Validation.ts"
 import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import clientBatches from "../../../core/test/record/client-batches.json" with { type: "json" }
@@ -182,11 +183,11 @@ describe("batches of real clients", () => {
       timestampType: "CreateTime",
       timestampBeforeMaxMs: 60_000,
       timestampAfterMaxMs: 0,
-      compacted: true,
-      decompress,
-      decompressedBytesMax: BYTES_MAX
+      compacted: true
     } as const
-    expect(validateProduceBatch(bytes, 0, bytes.length, rules)).toBe(0)
+    expect([validateHeader(bytes, 0, bytes.length, rules), validatePlace(bytes, 0, rules)]).toEqual([0, 0])
+    const codecs = { compress, decompress, decompressedBytesMax: BYTES_MAX }
+    expect(acceptRecords(bytes, rules, { codec: undefined, level: undefined }, codecs, makeRejection())).toBe(bytes)
   })
 })
 

@@ -91,7 +91,7 @@ it.live(
         else fs.writeFileSync(path.join(held, "lock", "2"), "")
         let lost = claim.lost()
         for (; lost === undefined; lost = claim.lost()) yield* Effect.yieldNow
-        expect(lost).toContain(harm === "removed" ? "cannot be proven any more" : "another process has taken")
+        expect(lost).toContain(harm === "removed" ? "can no longer be verified" : "another process has taken")
       }
     }),
   60_000

@@ -84,7 +84,7 @@ it("refuses a release too many", () => {
   const slabs = new Slabs()
   const slab = slabs.take(10)
   slab.release()
-  expect(() => slab.release()).toThrow("once for each reference")
+  expect(() => slab.release()).toThrow("only once per reference")
   expect(() => slab.retain()).toThrow("nobody holds")
   slabs.close()
 })

@@ -56,5 +56,5 @@ it("says why it has refused a certificate where one is required", async () => {
     .resume()
   await expect
     .poll(() => warnings, { timeout: 5_000 })
-    .toEqual(["A connection from 127.0.0.1 was closed: its certificate is not taken: CERT_HAS_EXPIRED."])
+    .toEqual(["A connection from 127.0.0.1 was closed: its certificate was rejected: CERT_HAS_EXPIRED."])
 })

@@ -17,7 +17,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { readInt32 } from "@chronik-effect/core/base/Bytes.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
-import type { EpochEnd, LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
+import type { LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import {
   MARKER_FRAME_BYTES,
   OFFSET_FRAME_BYTES,
@@ -308,16 +308,6 @@ export class PartitionStore {
   /** Finds the first record with the largest timestamp below `endOffset`, or undefined if the log is empty. */
   maxTimestamp(endOffset: number): Effect.Effect<TimestampedOffset | undefined, StorageError> {
     return maxTimestampOf(this, endOffset)
-  }
-
-  /** Answer of OffsetForLeaderEpoch. */
-  endOffsetForEpoch(leaderEpoch: number): EpochEnd {
-    return this.epochs.endOffsetFor(leaderEpoch, this.#logEndOffset)
-  }
-
-  /** Epoch of the record at `offset`, -1 when unknown. */
-  leaderEpochAt(offset: number): number {
-    return this.epochs.epochAt(offset)
   }
 
   /**

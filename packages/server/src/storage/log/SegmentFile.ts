@@ -81,7 +81,7 @@ export class SegmentFile {
   #time: TimeIndex | undefined
   #indexSaved = 0
   #timeSaved = 0
-  /** Where the last read ended, so that sequential readers need no index. */
+  /** The offset and position at which the last read ended, so that sequential readers need no index. */
   #cursorOffset = -1
   #cursorPosition = 0
 

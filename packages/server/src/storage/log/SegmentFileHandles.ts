@@ -57,10 +57,6 @@ export class SegmentFileHandles {
     file.close()
   }
 
-  isPinned(path: string): boolean {
-    return (this.#open.get(path)?.pins ?? 0) > 0
-  }
-
   /** Closes the file, now or after its last pin is released. Its name can be reused immediately. */
   close(path: string): void {
     const entry = this.#open.get(path)

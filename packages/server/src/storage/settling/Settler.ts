@@ -162,7 +162,7 @@ const make = Effect.gen(function* () {
   }
   const patientRound = waitingForRoom(round, (cause) => makeRoom(parts, cause), wake)
   yield* supervise(
-    { name: "settler", part: "log", waits: { queue: "a sealed segment" }, restart: "always", onDown: wake },
+    { name: "flusher", part: "log", waits: { queue: "a sealed segment" }, restart: "always", onDown: wake },
     Effect.gen(function* () {
       while (true) {
         yield* begun ? lateness.news(Queue.take(wakeUps)) : Queue.take(wakeUps)

@@ -161,11 +161,11 @@ describe("a cleaned file that is not what it should be", () => {
         const before = yield* readAll(store, 0, store.logEndOffset, MIB)
         yield* (yield* cleanerOf(world)).round
         expect(yield* readAll(store, 0, store.logEndOffset, MIB)).toEqual(before)
-        expect(store.segments.notCleanable).toContain("the log stays as it was")
+        expect(store.segments.notCleanable).toContain("the log is left unchanged")
         expect(store.segments.files[0]!.logPath).toMatch(/0\.log$/)
         yield* world.close
       })
     )
-    return run(world, errors).then(() => expect(errors.join()).toContain("is not compacted any more"))
+    return run(world, errors).then(() => expect(errors.join()).toContain("is disabled until the next start"))
   })
 })

@@ -54,22 +54,22 @@ it.effect("a directory of another node, cluster or format, or with a broken file
         Effect.map((error) => error.message)
       )
     yield* openNodeFile("/data", { nodeId: 3, clusterId: "one" }).pipe(on(disk))
-    expect(yield* refusal(4)).toContain("belongs to node 3, and this is node 4")
+    expect(yield* refusal(4)).toContain("belongs to node 3, but this is node 4")
     expect(yield* refusal(3, "two")).toContain("belongs to cluster one")
     const put = (text: string) => writeWhole(disk, "/data", "node.json", new TextEncoder().encode(text))
     put(`{ "format": 1 }`)
     expect(yield* refusal(3)).toContain(
-      "it has format 1, and this program knows formats 2 to 7. Start the version that"
+      "it has format 1, but this version supports formats 2 to 7. Run the version that"
     )
     put(`{ "format": 8, "anything": "else" }`)
     expect(yield* refusal(3)).toContain(
-      "it has format 8, and this program knows formats 2 to 7. A newer version has written"
+      "it has format 8, but this version supports formats 2 to 7. A newer version wrote"
     )
     put(`{ "format": 2.5 }`)
     expect(yield* refusal(3)).toContain("fields are missing")
     put(`{ "format": 2, "nodeId": 3 }`)
     expect(yield* refusal(3)).toContain("fields are missing")
     put("")
-    expect(yield* refusal(3)).toContain("it is not JSON")
+    expect(yield* refusal(3)).toContain("it is not valid JSON")
   })
 )

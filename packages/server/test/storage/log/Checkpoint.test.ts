@@ -86,7 +86,7 @@ it("refuses a file in which any bit is another, or the end is missing", () => {
         bytes[at]! ^= 1 << bit
         write(bytes)
       }
-      expect(() => readCheckpoint(disk, "/data")).toThrow("damaged or of another version")
+      expect(() => readCheckpoint(disk, "/data")).toThrow("damaged or was written by another version")
     })
   )
 })

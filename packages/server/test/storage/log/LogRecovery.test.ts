@@ -58,8 +58,8 @@ describe("recovery of partition logs", () => {
           expect([again.epochs.isUnclean(3), again.epochs.isUnclean(4)]).toEqual([false, true])
           expect([again.promised, again.hostedAt]).toEqual([7, 11])
           expect([again.logStartOffset, again.logEndOffset, again.notedHighWatermark]).toEqual([2, 6, 5])
-          expect(again.endOffsetForEpoch(0)).toEqual({ leaderEpoch: 0, endOffset: 5 })
-          expect(again.endOffsetForEpoch(4)).toEqual({ leaderEpoch: 4, endOffset: 6 })
+          expect(again.epochs.endOffsetFor(0, again.logEndOffset)).toEqual({ leaderEpoch: 0, endOffset: 5 })
+          expect(again.epochs.endOffsetFor(4, again.logEndOffset)).toEqual({ leaderEpoch: 4, endOffset: 6 })
           yield* world.close
         }
       })

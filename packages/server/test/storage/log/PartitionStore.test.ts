@@ -125,7 +125,7 @@ describe("PartitionStore.read", () => {
           const stale = store.read(9, log.end, 20_000, true).cold!
           const fiber = yield* Effect.forkChild(Effect.exit(store.readCold(stale)), { startImmediately: true })
           store.truncateTo(4)
-          expect(failureOf(yield* fiber.pipe(joined))?.message).toContain("cut while it was read")
+          expect(failureOf(yield* fiber.pipe(joined))?.message).toContain("truncated during the read")
           expect(world.stores.context.buffers.leased).toBe(0)
         }),
       { warmBytes: 0 }

@@ -71,7 +71,7 @@ it.effect("a lack of file descriptors is reported as such", () =>
 it.effect("a log that is full because the settler has no file descriptors says so", () =>
   Effect.gen(function* () {
     const { node, problems } = yield* startWatched(new DiskFaulty(1), 3)
-    node.wal.settling(Number.POSITIVE_INFINITY, "The disk refused to open /data/topics/t-0/0.log: EMFILE.")
+    node.wal.settling(Number.POSITIVE_INFINITY, 'The disk operation "open" failed on /data/topics/t-0/0.log: EMFILE.')
     yield* fillUp(node)
     yield* pass(1)
     expect(problems()).toEqual([expect.stringMatching(/^out-of-descriptors: .*t-0/)])
