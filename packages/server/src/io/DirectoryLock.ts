@@ -79,7 +79,7 @@ const acquire = Effect.fnUntraced(function* (directory: string, address: LockAdd
     if (server !== undefined) return server
     if (isSquatted(directory, address.name)) {
       yield* Effect.logWarning(
-        `A process of another user holds the lock name of ${directory}. Only the lock inside the directory is used.`
+        `Another user's process holds the lock socket of ${directory}, so only the lock inside the directory ` + "is used."
       )
       return undefined
     }

@@ -37,7 +37,10 @@ forge.pki.oids["2.16.840.1.113894.746875.1.1"] = TRUSTED
 
 const derOf = (value: forge.asn1.Asn1): Buffer => Buffer.from(forge.asn1.toDer(value).getBytes(), "latin1")
 
-/** The library re-encodes the signature algorithm, wrongly for RSA-PSS. The signed part has the original (RFC 5280, 4.1.1.2). */
+/**
+ * The library re-encodes the signature algorithm, incorrectly for RSA-PSS, so take the original from the signed part
+ * (RFC 5280, 4.1.1.2).
+ */
 const certificateAsn1 = (certificate: forge.pki.Certificate): forge.asn1.Asn1 => {
   const whole = forge.pki.certificateToAsn1(certificate)
   const [signed, , signature] = whole.value as Array<forge.asn1.Asn1>

@@ -153,7 +153,7 @@ export class SavedRecords {
       return hasConflicts ? CONFLICTS_CHECK_MS : hasTruncated ? TRUNCATED_CHECK_MS : undefined
     }).pipe(
       Effect.catch(({ message }) =>
-        Effect.as(Effect.logWarning(`The files of truncated records cannot be checked. ${message}`), TRUNCATED_CHECK_MS)
+        Effect.as(Effect.logWarning(`Cannot check the saved files of truncated records. ${message}`), TRUNCATED_CHECK_MS)
       )
     )
   }

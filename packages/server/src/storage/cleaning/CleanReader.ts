@@ -162,7 +162,7 @@ class Walk {
     const size = batchSizeAt(bytes, pos, this.#expected, this.#file.size - this.position - pos)
     const landed = this.#expected >= 0 || RecordBatch.lastOffset(bytes, pos) === this.#landingLastOffset
     if (size > 0 && landed) return size
-    throw this.#file.damaged(`there is no batch that continues the log at position ${this.position + pos}`)
+    throw this.#file.damaged(`there is no valid next batch at position ${this.position + pos}`)
   }
 
   #damaged(pos: number, what: string) {

@@ -133,7 +133,7 @@ const cutTail = (
   // data below the log start.
   const isDeleted = end < deletedEnd
   if (stopped < bytes && endMax === Number.MAX_SAFE_INTEGER && !isDeleted) {
-    context.report(`No batch continues the log at position ${stopped} of ${bytes} in ${file.logPath}.`)
+    context.report(`There is no valid next batch at position ${stopped} of ${bytes} in ${file.logPath}.`)
   }
   file.size = stopped
   file.endOffset = Math.max(end, file.baseOffset)

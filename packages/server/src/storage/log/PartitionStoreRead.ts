@@ -79,7 +79,7 @@ export const readInto = (
   try {
     while (read.nextOffset < endOffset && read.nextOffset < segments.endOffset) {
       const file = segments.find(read.nextOffset)
-      if (file.baseOffset > read.nextOffset) throw file.damaged(`offset ${read.nextOffset} is missing before it`)
+      if (file.baseOffset > read.nextOffset) throw file.damaged(`offset ${read.nextOffset} is missing before this file`)
       const landing = file.landing(read.nextOffset)
       if (!file.isWarm(landing.position) || store.context.disk.nowMicros() < store.context.poolUntilMicros) {
         // A read is either entirely cold or not at all. Return the data found so far; the next fetch starts with the
@@ -329,7 +329,7 @@ class FileScan {
     const size = batchSizeAt(bytes, pos, this.#expected, available)
     const landed = this.#expected >= 0 || RecordBatch.lastOffset(bytes, pos) === this.#landingLastOffset
     if (size > 0 && landed && RecordBatch.endOffset(bytes, pos) <= this.#file.endOffset) return size
-    throw this.#file.damaged(`there is no batch that continues the log at position ${this.position + pos}`)
+    throw this.#file.damaged(`there is no valid next batch at position ${this.position + pos}`)
   }
 
   #verify(bytes: Uint8Array, start: number, end: number, position: number): void {

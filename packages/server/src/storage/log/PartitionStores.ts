@@ -125,7 +125,7 @@ const asStorageError = (path: string) => (error: unknown) =>
   error instanceof DiskError ? new StorageError({ path, reason: error.message }) : (error as StorageError)
 
 const REMOVER_FIBER: SupervisedOptions = {
-  name: "storage remover",
+  name: "file remover",
   part: "log",
   waits: { queue: "files to remove", time: "file.delete.delay.ms" },
   restart: "always"

@@ -192,7 +192,7 @@ export class WalAppender {
     const isProducers = kind === FrameKind.Batch && !isCarried
     if (isProducers && start + size + STOP_MARK_BYTES > this.#segments.producerEnd) return this.#refuse()
     const { head, spare } = this.#segments
-    // On a full disk, recycled segments may hold the very space that the head needs to grow.
+    // On a full disk, recycled segments may occupy exactly the space that the head needs to grow.
     const isStuck =
       this.#segments.noSpace && this.#end > head.startAddress && start + size > head.startAddress + head.filled
     const mustEnd = this.#isEnding || (isStuck && spare?.filled === this.#limits.segmentBytes)
