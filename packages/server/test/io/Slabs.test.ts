@@ -85,6 +85,6 @@ it("refuses a release too many", () => {
   const slab = slabs.take(10)
   slab.release()
   expect(() => slab.release()).toThrow("only once per reference")
-  expect(() => slab.retain()).toThrow("nobody holds")
+  expect(() => slab.retain()).toThrow("without references")
   slabs.close()
 })
