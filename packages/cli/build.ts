@@ -1,19 +1,19 @@
 /**
- * Builds what is published: `npm run build` → `packages/cli/dist`. npm runs it with `--if-changed` before it packs the
- * repository, also when somebody installs it from git: then nothing is done while no source is newer than the last build.
+ * Builds the published package: `npm run build` → `packages/cli/dist`. npm runs the build with `--if-changed` before it
+ * packs the repository, which includes installs from git. That flag skips the build unless a source file is newer than
+ * the last build.
  *
  * ```
- * dist/main.cjs     the program; small, loads a command's chunk when it is asked for
- * dist/testing.cjs  startBroker for `require`, and dist/testing.js for `import`: one copy of the code, whoever loads it
- * dist/index.js     the layers for programs built on Effect; imports the caller's effect and testing.js
- * dist/admin/       the client of the admin port, by itself: with the caller's effect, and with promises for all others
- * dist/chunks/      what they share, and the commands
- * dist/LICENSES.txt the notices of the packages that are bundled
+ * dist/main.cjs     the program; small, loads each command's chunk on demand
+ * dist/testing.cjs  startBroker for `require`; dist/testing.js wraps it for `import`, so both share one copy
+ * dist/index.js     the layers for Effect programs; imports the caller's effect and testing.js
+ * dist/admin/       the standalone admin client, in an Effect version and a promise version
+ * dist/chunks/      shared code and the commands
+ * dist/LICENSES.txt the license notices of the bundled packages
  * ```
- * CommonJS, because Jest and old TypeScript projects load nothing else without flags, and everybody can load it.
- * Everything is bundled, so the package has no dependency; native extras are looked up at run time where the user has them.
- * The build fails when the packed result would be larger than the limit, or when something is left to import that is
- * neither Node's nor such an extra.
+ * The output is CommonJS, because Jest and old TypeScript projects load nothing else without flags. Everything is
+ * bundled, so the package has no dependencies; optional native addons are looked up at run time. The build fails if the
+ * packed result exceeds the size limit, or if an import remains that is neither a Node module nor such an addon.
  */
 import { execFileSync } from "node:child_process"
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
@@ -26,19 +26,21 @@ import { buildConsole } from "../console/build.ts"
 const ROOT = import.meta.dirname
 const REPOSITORY = join(ROOT, "../..")
 const DIST = join(ROOT, "dist")
-/** Written last: what stands here is complete. */
+/** Written last, so its presence marks a complete build. */
 const STAMP = join(DIST, "LICENSES.txt")
 const PACKED_BYTES_MAX = 3_000_000
-/** Those that are loaded at the start of a broker. */
+/** The Node modules that a broker loads at startup. */
 const TAKEN = new Set(["node:fs", "node:net", "node:os", "node:path", "node:zlib", "node:module", "node:timers"])
-/** The command line itself, with the few modules of effect that it needs: all that a help page or `cluster dev` loads. */
+/**
+ * The command line itself and the few effect modules that it needs. A help page or `cluster dev` loads nothing else.
+ */
 const LINE =
   /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(Starter|Flags)|dev\/DevLink|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/config\/(Listeners|NodeDefaults)|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
-/** A node alone, with all that it imports: what only clusters, the admin port and logins need is loaded with them. */
+/** A standalone node and its imports. Code for clusters, the admin port and authentication is loaded on demand. */
 const NODE = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/Serve\.ts/
 /**
- * The timers of Node itself, taken when the package is loaded. A broker that runs inside a test must not stand still when the
- * test replaces the global ones by fake ones, and some test environments have no `setImmediate` at all.
+ * Node's own timers, captured when the package is loaded. A broker inside a test must not stall when the test installs
+ * fake timers, and some test environments have no `setImmediate` at all.
  */
 const TIMERS: Record<string, [string, string]> = Object.fromEntries(
   ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "setImmediate", "clearImmediate"].flatMap((name) => [
@@ -46,12 +48,12 @@ const TIMERS: Record<string, [string, string]> = Object.fromEntries(
     [`globalThis.${name}`, ["node:timers", name]]
   ])
 )
-/** Loaded where they are installed, never needed. */
+/** Optional native addons, loaded if they are installed. */
 const NATIVE_EXTRAS = ["msgpackr-extract"]
 
 /**
- * Node's modules are taken as the objects that they are. An `import` of one reads its every export, which loads what Node
- * itself loads late: the streams of `fs`, for one, 3 ms of a start. Getters are therefore left out.
+ * Loads Node modules as plain objects. An `import` reads every export, which triggers Node's lazy getters: the streams
+ * of `fs` alone add 3 ms to startup. Getters are therefore left out.
  */
 const builtins: Plugin = {
   name: "builtins",
@@ -66,7 +68,7 @@ const builtins: Plugin = {
   }
 }
 
-/** Dear to load, and needed by few starts: loaded when something of it is called. */
+/** Modules that are slow to load and rarely needed at startup. They are loaded on the first call. */
 const LATE = new Set(["node:crypto", "node:worker_threads"])
 
 const lateBuiltins: Plugin = {
@@ -87,7 +89,7 @@ const lateBuiltins: Plugin = {
 }
 
 /**
- * The codec thread's program, whole in one text: a file of its own would be lost when somebody bundles `testing.js` again.
+ * Inlines the codec thread's program as a string: a separate file would be lost if a user bundles `testing.js` again.
  */
 const codecThread: Plugin = {
   name: "codec-thread",
@@ -104,9 +106,9 @@ const codecThread: Plugin = {
 }
 
 /**
- * What a chunk uses of the two large ones is taken once, when it is loaded. Otherwise each use is a look-up among a thousand exports and
- * a call of a getter, which V8 cannot see through. Both are whole by then, and the only export that is ever assigned anew is so by
- * simulations alone (`io/Runtime`).
+ * Copies the imports from the two large chunks into constants at load time. Otherwise each use is a lookup among a
+ * thousand exports and a getter call, which V8 cannot inline. Both chunks are fully initialized by then, and only
+ * simulations ever reassign an export (`io/Runtime`).
  */
 const takenOnce: Plugin = {
   name: "taken-once",
@@ -117,14 +119,14 @@ const takenOnce: Plugin = {
       const taken = [...names].map((name) => `const ${chunk}_${name} = ${chunk}.${name};`).join("")
       const loaded = new RegExp(`^const ${chunk} = require\\(.*$`, "m")
       if (names.size > 0 && !loaded.test(code))
-        throw new Error(`A chunk uses ${chunk}, and it is not seen where it loads it.`)
+        throw new Error(`A chunk uses ${chunk}, but the line that requires it was not found.`)
       return code.replace(uses, `${chunk}_$1`).replace(loaded, (line) => line + taken)
     }, whole)
 }
 
 const consoleModules: Array<string> = []
 
-/** The web console: texts in a chunk that is loaded when somebody opens it. */
+/** Puts the web console's files into a chunk that is loaded when the console is first opened. */
 const consoleFiles: Plugin = {
   name: "console-files",
   load: async (id) => {
@@ -155,12 +157,12 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     format: "cjs",
     // `src/CodeCache.ts` runs chunks as scripts, which cannot import.
     dynamicImportInCjs: false,
-    // Names stay: a stack in a bug report should say where it was. Measured, mangling wins no start-up time.
-    // One character beyond ASCII would make V8 keep the whole text in two bytes each.
+    // Names are kept, so that stack traces in bug reports are readable. Mangling did not improve the measured startup
+    // time. A single non-ASCII character would make V8 store the whole source with two bytes per character.
     minify: { compress: true, mangle: false, codegen: { removeWhitespace: true, asciiOnly: true } },
     entryFileNames: "[name].cjs",
     chunkFileNames: "chunks/[name]-[hash].cjs",
-    // Every file costs a start half a millisecond: what a broker needs comes in two, the command line and the node.
+    // Each file adds half a millisecond to startup, so a broker loads only two chunks: the command line and the node.
     codeSplitting: {
       groups: [
         { name: "line", test: LINE, priority: 2 },
@@ -184,15 +186,18 @@ function checkImports(chunks: ReadonlyArray<OutputChunk>): void {
   }
 }
 
-/** One import is enough to make every start load it. */
+/** Checks that startup does not load effect/Schema. A single static import would be enough to load it. */
 function checkStart(chunks: ReadonlyArray<OutputChunk>): void {
   const loaded = chunks.filter(({ name }) => name === "line" || name === "node").flatMap(({ moduleIds }) => moduleIds)
   if (loaded.some((id) => id.endsWith("/effect/dist/Schema.js"))) {
-    throw new Error("A node alone would load effect/Schema at its start: import what uses it where it is needed.")
+    throw new Error("A standalone node would load effect/Schema at startup. Import the module that uses it dynamically.")
   }
 }
 
-/** The module for `import`, and the types: written from the source alone, as its exported types name no inner module. */
+/**
+ * Writes the ES module wrapper and the types. The types come from one source file, because they refer to no internal
+ * module.
+ */
 async function testingEntry(): Promise<void> {
   writeFileSync(
     join(DIST, "testing.js"),
@@ -200,12 +205,12 @@ async function testingEntry(): Promise<void> {
   )
   // For AsyncDisposable, which TypeScript does not know by default.
   const types = `/// <reference lib="esnext.disposable" />\n${await declaration("testing")}`
-  if (/^import /m.test(types)) throw new Error("testing.d.ts imports something: its exported types must stand alone.")
+  if (/^import /m.test(types)) throw new Error("testing.d.ts has an import, but its exported types must be self-contained.")
   writeFileSync(join(DIST, "testing.d.ts"), types)
   writeFileSync(join(DIST, "testing.d.cts"), types)
 }
 
-/** The layers: not bundled with anything, they must use the effect of the program that imports them. */
+/** Builds the layers. They are not bundled with effect, because they must use the importing program's copy. */
 async function layersEntry(): Promise<void> {
   const build = await rolldown({
     input: join(ROOT, "src/index.ts"),
@@ -218,7 +223,9 @@ async function layersEntry(): Promise<void> {
   writeFileSync(join(DIST, "index.d.ts"), (await declaration("index")).replaceAll("./testing.ts", "./testing.js"))
 }
 
-/** Small and without a dependency: it is not bundled with the broker, which its users need not load. */
+/**
+ * Builds the admin client: small, without dependencies, and separate from the broker, which its users need not load.
+ */
 async function adminEntries(): Promise<void> {
   const folder = join(ROOT, "src/admin")
   const out = join(DIST, "admin")
@@ -247,7 +254,7 @@ async function declaration(name: string): Promise<string> {
   return code
 }
 
-/** The folder of the npm package a module lies in. */
+/** Returns the folder of the npm package that contains a module. */
 function packageOf(moduleId: string): string | undefined {
   const match = /^(.*\/node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(moduleId)
   return match?.[1]
@@ -263,7 +270,7 @@ function licenses(chunks: ReadonlyArray<OutputChunk>): void {
     const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))
     const file = readdirSync(folder).find((entry) => /^licen[cs]e/i.test(entry))
     const text =
-      file === undefined ? "(the package carries no licence file)" : readFileSync(join(folder, file), "utf8").trim()
+      file === undefined ? "(the package has no license file)" : readFileSync(join(folder, file), "utf8").trim()
     return `${name} ${version} (${license})\n${"-".repeat(60)}\n${text}\n`
   })
   writeFileSync(STAMP, `chronik-effect bundles these packages.\n\n${notices.join("\n")}`)
@@ -280,7 +287,7 @@ function packedBytes(): number {
   return report.size
 }
 
-/** Whether all that a build reads is older than what it wrote. */
+/** Whether all build inputs are older than the last build's output. */
 function upToDate(): boolean {
   if (!existsSync(STAMP)) return false
   const builtMs = statSync(STAMP).mtimeMs
@@ -309,4 +316,4 @@ for (const chunk of chunks) {
 const packed = packedBytes()
 console.log(`${(packed / 1_000).toFixed(1).padStart(8)} kB  packed (limit ${PACKED_BYTES_MAX / 1_000} kB)`)
 if (packed > PACKED_BYTES_MAX)
-  throw new Error(`The packed package has ${packed} bytes, and ${PACKED_BYTES_MAX} is the limit.`)
+  throw new Error(`The packed package has ${packed} bytes, which exceeds the limit of ${PACKED_BYTES_MAX}.`)

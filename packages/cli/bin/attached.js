@@ -1,8 +1,8 @@
 /*
- * Loaded before the program in the nodes of `cluster dev`: they stop in order when the process that started them is gone,
- * however it went.
+ * Preloaded in the nodes of `cluster dev`, so that they shut down gracefully when their parent process exits for any
+ * reason.
  */
 "use strict"
 process.once("disconnect", () => process.kill(process.pid, "SIGTERM"))
-// To wait for that is no reason to live on.
+// The IPC channel must not keep the process alive.
 process.channel.unref()

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 /*
- * The launcher. Written in the JavaScript of Node 4 (no const, no arrow, no import statement), because its one duty on an
- * old Node is to be parsed and to say which Node is needed. On a new one it turns the V8 compile cache on and loads the
- * program: the sources in a checkout, the bundle in the published package (which has no sources).
+ * The launcher. It uses only Node 4 syntax (no const, arrow functions or import statements), so that an old Node can
+ * parse it and report which version is needed. On a supported Node it enables the V8 compile cache and loads the
+ * program: the sources in a checkout, or the bundle in the published package (which has no sources).
  */
 "use strict"
 var NEEDED = [22, 19]
@@ -37,7 +37,7 @@ function privateCacheFolder() {
   var isPrivate = !process.geteuid || (stats.uid === uid && (stats.mode & 0o077) === 0)
   return stats.isDirectory() && isPrivate ? path.join(folder, "compile-cache") : undefined
 }
-/* With NODE_COMPILE_CACHE the user has chosen a folder, and Node has turned the cache on already. */
+/* If NODE_COMPILE_CACHE is set, the user has chosen a folder and Node has already enabled the cache. */
 var cacheFolder =
   process.env.NODE_COMPILE_CACHE || process.env.NODE_DISABLE_COMPILE_CACHE ? undefined : privateCacheFolder()
 if (cacheFolder) require("node:module").enableCompileCache(cacheFolder)
@@ -47,7 +47,7 @@ var bundle = path.join(root, "dist", "main.cjs")
 var entry = fs.existsSync(source) ? source : bundle
 if (!fs.existsSync(entry)) {
   process.stderr.write(
-    "chronik-effect is not complete: " +
+    "The chronik-effect installation is incomplete: " +
       bundle +
       " is missing. Install the package again, or run `npm run build` in a checkout.\n"
   )

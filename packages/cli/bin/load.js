@@ -1,3 +1,3 @@
-/* Apart from the launcher because a Node before 9 cannot even parse `import()`. */
+/* A separate file, because Node versions before 9 cannot parse `import()`. */
 "use strict"
 module.exports = (href) => import(href)

@@ -1,7 +1,7 @@
-/** Where the bundle begins: as `Main.ts`, and a broker with the code that its last start compiled. */
+/** The bundle's entry point. It runs `Main.ts`, and lets `serve` reuse the code that its last start compiled. */
 import { CodeCache } from "./CodeCache.ts"
 
-// Not imported: the build would take them from a chunk, and none may be loaded yet.
+// Not imported: the build would load these from a chunk, and no chunk may be loaded yet.
 const { createRequire, getCompileCacheDir } = process.getBuiltinModule("node:module")
 const { dirname, join } = process.getBuiltinModule("node:path")
 

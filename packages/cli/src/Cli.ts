@@ -1,6 +1,6 @@
 /**
- * The command line: arguments in, exit code out. Whatever goes wrong in an expected way is one sentence on stderr; a stack
- * trace is shown only for a defect of this program, and says so.
+ * The command line: arguments in, exit code out. An expected error is printed as one message on stderr. A stack trace
+ * is shown only for a bug in this program, and is labeled as a bug.
  */
 import { parse } from "./args/Command.ts"
 import { CliFailure, EXIT_FAILED } from "./CliFailure.ts"
@@ -18,7 +18,7 @@ export async function run(argv: ReadonlyArray<string>): Promise<number> {
     const parsed = parse(ROOT, argv)
     if (parsed.help || parsed.command.run === undefined) {
       const page = renderHelp(parsed.command, parsed.path)
-      // Asked for: an answer. Not asked for (`chronik-effect topic`): the explanation of a failure.
+      // Requested help goes to stdout. Otherwise (`chronik-effect topic`) the page explains a usage error.
       ;(parsed.help ? process.stdout : process.stderr).write(page)
       return parsed.help ? 0 : EXIT_FAILED
     }
@@ -36,7 +36,7 @@ function report(error: unknown): number {
   }
   const stack = error instanceof Error ? (error.stack ?? error.message) : String(error)
   process.stderr.write(
-    `${mark} This is a defect of chronik-effect ${VERSION}; please report it with these lines:\n${stack}\n`
+    `${mark} This is a bug in chronik-effect ${VERSION}. Please report it with the following lines:\n${stack}\n`
   )
   return EXIT_FAILED
 }

@@ -1,5 +1,6 @@
 /**
- * An expected end of a command: the sentence to show (what, why, what to do) and the exit code. Never shown with a stack.
+ * An expected command failure: a message (what failed, why, what to do) and an exit code. It is printed without a stack
+ * trace.
  */
 export const EXIT_FAILED = 1
 export const EXIT_USAGE = 2
@@ -13,5 +14,5 @@ export class CliFailure extends Error {
   }
 }
 
-/** A wrong flag, variable, file or argument: the caller must write something else. */
+/** Returns the error for an invalid flag, variable, file or argument. */
 export const usage = (message: string): CliFailure => new CliFailure(message, EXIT_USAGE)

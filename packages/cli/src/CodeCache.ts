@@ -1,10 +1,12 @@
 /**
- * Compiled code of CommonJS files, from one start to the next.
+ * Caches the compiled code of CommonJS files between starts.
  *
- * Node's own cache is made before a file runs, and V8 compiles a function when it is first called: so it lacks nearly all that a start
- * needs. This one is made afterwards. It lies in the folder of Node's, and is off when that is (`NODE_DISABLE_COMPILE_CACHE=1`).
+ * Node creates its own cache before a file runs, but V8 compiles a function only when it is first called, so that cache
+ * lacks nearly all the code that startup needs. This cache is created after startup. It uses the folder of Node's
+ * cache, and `NODE_DISABLE_COMPILE_CACHE=1` disables both.
  *
- * **Shape** CRC-32 u32 of the source and the code, then the code. V8 itself checks only its version, its flags and the source's length.
+ * **Format** CRC-32 (u32) of the source and the code, then the code. V8 itself checks only its version, its flags and
+ * the source's length.
  */
 const { closeSync, fstatSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } =
   process.getBuiltinModule("node:fs")
@@ -24,7 +26,7 @@ export class CodeCache {
     this.#directory = directory
   }
 
-  /** Runs the file as `module`. It must not use `import()`. Answers whether its code was there. */
+  /** Runs the file as `module`. The file must not use `import()`. Returns whether cached code was used. */
   load(module: { exports: unknown }, file: string): boolean {
     const source = readFileSync(file)
     const sourceCrc = crc32(source)
@@ -40,7 +42,7 @@ export class CodeCache {
     return isFound
   }
 
-  /** Writes what has been compiled by now of the files that had no code. */
+  /** Saves the code compiled so far for the files that were not in the cache. */
   keep(): void {
     for (const { path, sourceCrc, code } of this.#missed.splice(0)) {
       const bytes = Buffer.concat([Buffer.alloc(CRC_BYTES), code()])
@@ -51,14 +53,14 @@ export class CodeCache {
         writeFileSync(beside, bytes, { flag: "wx", mode: 0o600 })
         renameSync(beside, path)
       } catch {
-        // A folder that is full or not to be written to costs the next start its time, and nothing else.
+        // A full or read-only folder only makes the next start slower.
         return
       }
     }
   }
 }
 
-/** Only what this user has written: the folder is usually below the temporary one, which is everybody's. */
+/** Reads cached code only if this user wrote it: the folder is usually inside the shared temporary directory. */
 const codeAt = (path: string, sourceCrc: number): Buffer | undefined => {
   let descriptor: number | undefined
   try {
@@ -70,7 +72,7 @@ const codeAt = (path: string, sourceCrc: number): Buffer | undefined => {
     const code = bytes.subarray(CRC_BYTES)
     return bytes.readUInt32BE() === crc32(code, sourceCrc) ? code : undefined
   } catch {
-    // There is none yet, or less than its checksum.
+    // The file is missing, or shorter than its checksum.
     return undefined
   } finally {
     if (descriptor !== undefined) closeSync(descriptor)

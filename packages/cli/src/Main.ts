@@ -1,9 +1,9 @@
 /**
- * The process: runs the command line of `process.argv` and ends with its exit code. It does so on import.
+ * The process entry point. On import, it runs the command in `process.argv` and sets the exit code.
  */
 import { run } from "./Cli.ts"
 
 run(process.argv.slice(2)).then((code) => {
-  // Not process.exit: output that is still in a pipe must arrive.
+  // Not process.exit, which would drop output that is still buffered for a pipe.
   process.exitCode = code
 })

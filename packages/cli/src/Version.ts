@@ -1,4 +1,4 @@
-/** The version of the package, as users see it. */
+/** The package version that is shown to users. */
 import manifest from "../../../package.json" with { type: "json" }
 
 export const VERSION: string = manifest.version

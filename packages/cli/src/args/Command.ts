@@ -1,9 +1,10 @@
 /**
- * The command line as data: commands, their flags and arguments, and the parser over them.
+ * Types that describe commands, flags and arguments, and the parser that reads a command line against them.
  *
- * Own code instead of `effect/cli`, measured: bundled and with a warm compile cache, a program on `effect/cli` starts in
- * 64 ms and this one in 32 ms, and a broker's first answer is to come within 100 ms. It deliberately knows no types: a
- * flag's text is given meaning by whoever reads it, so that flags, variables and files share one set of checks.
+ * This replaces `effect/cli` for speed. Bundled and with a warm compile cache, a program starts in 64 ms with
+ * `effect/cli` and in 32 ms with this parser, and a broker should respond within 100 ms of starting. Values are
+ * deliberately untyped strings: the code that reads a value validates it, so flags, environment variables and files
+ * share one set of checks.
  */
 import { usage } from "../CliFailure.ts"
 import { didYouMean } from "./Suggest.ts"
@@ -11,12 +12,12 @@ import { didYouMean } from "./Suggest.ts"
 export interface Flag {
   readonly name: string
   readonly alias?: string
-  /** Shown in the help for the flag's value; a flag without it is a switch. */
+  /** The value's placeholder in the help. A flag without one is a switch. */
   readonly value?: string
   readonly doc: string
-  /** Shown in the help. */
+  /** The default, as shown in the help. */
   readonly fallback?: string
-  /** May be given more than once. */
+  /** Whether the flag may be given more than once. */
   readonly repeated?: boolean
 }
 
@@ -32,17 +33,17 @@ export interface Command {
   readonly flags: ReadonlyArray<Flag>
   readonly arguments?: ReadonlyArray<Argument>
   readonly subcommands?: ReadonlyArray<Command>
-  /** Lines after the flags. */
+  /** Paragraphs that follow the usage line in the help. */
   readonly notes?: ReadonlyArray<string>
-  /** Loads the command's module when it is asked for. Resolves with the exit code. */
+  /** Loads and runs the command's module. Resolves with the exit code. */
   readonly run?: (parsed: Parsed) => Promise<number>
 }
 
 export interface Parsed {
   readonly command: Command
-  /** The words that led here: `["topic", "create"]`. */
+  /** The command's full name: `["topic", "create"]`. */
   readonly path: ReadonlyArray<string>
-  /** By flag name; a switch that was given has the one value "true" (or "false" after `--no-x`). */
+  /** Values by flag name. A switch has the single value "true" (or "false" after `--no-x`). */
   readonly flags: ReadonlyMap<string, ReadonlyArray<string>>
   readonly arguments: ReadonlyArray<string>
   readonly help: boolean
@@ -52,7 +53,7 @@ export const HELP: Flag = { name: "help", alias: "h", doc: "Show this help" }
 
 const spelled = (path: ReadonlyArray<string>): string => ["chronik-effect", ...path].join(" ")
 
-/** Follows the leading words into subcommands; the rest are flags and arguments. */
+/** Follows the leading words into subcommands. The remaining words are flags and arguments. */
 function descend(root: Command, words: ReadonlyArray<string>): { command: Command; path: Array<string> } {
   let command = root
   const path: Array<string> = []
@@ -62,7 +63,7 @@ function descend(root: Command, words: ReadonlyArray<string>): { command: Comman
     if (next === undefined) {
       const names = command.subcommands.map((sub) => sub.name)
       throw usage(
-        `"${spelled(path)}" has no command "${word}".${didYouMean(word, names)} It has: ${names.join(", ")}; see "${spelled([...path, "--help"])}".`
+        `"${spelled(path)}" has no command "${word}".${didYouMean(word, names)} Available commands: ` + `${names.join(", ")}. See "${spelled([...path, "--help"])}".`
       )
     }
     command = next
@@ -88,7 +89,7 @@ function flagOf(command: Command, path: ReadonlyArray<string>, word: string): { 
   const names = all.map((known) => known.name)
   const suggestion = didYouMean(word.replace(/^-+/, ""), names, "--")
   throw usage(
-    `"${spelled(path)}" has no flag "${word}".${suggestion} See "${spelled([...path, "--help"])}" for those it has.`
+    `"${spelled(path)}" has no flag "${word}".${suggestion} See "${spelled([...path, "--help"])}".`
   )
 }
 
@@ -97,16 +98,16 @@ function checkArguments(command: Command, path: ReadonlyArray<string>, given: Re
   if (given.length > wanted.length) {
     const what = wanted.length === 0 ? "takes no arguments" : `takes ${wanted.map((a) => `<${a.name}>`).join(" ")}`
     throw usage(
-      `"${spelled(path)}" ${what}, and "${given[wanted.length]}" is one too many. A flag starts with "--"; see "${spelled([...path, "--help"])}".`
+      `Unexpected argument "${given[wanted.length]}": "${spelled(path)}" ${what}. Flags start with "--". See ` + `"${spelled([...path, "--help"])}".`
     )
   }
   const missing = wanted.find((argument, i) => argument.optional !== true && i >= given.length)
   if (missing !== undefined) {
-    throw usage(`"${spelled(path)}" needs a <${missing.name}> (${missing.doc}); see "${spelled([...path, "--help"])}".`)
+    throw usage(`Missing argument <${missing.name}>: ${missing.doc}. See "${spelled([...path, "--help"])}".`)
   }
 }
 
-/** Reads a command line. Throws a `CliFailure` with a sentence for anything that does not fit. */
+/** Parses a command line. Throws a `CliFailure` if it is invalid. */
 export function parse(root: Command, argv: ReadonlyArray<string>): Parsed {
   const { command, path } = descend(root, argv)
   const flags = new Map<string, Array<string>>()
@@ -134,14 +135,14 @@ export function parse(root: Command, argv: ReadonlyArray<string>): Parsed {
     } else if (equals >= 0) {
       const written = word.slice(equals + 1)
       if (written !== "true" && written !== "false") {
-        throw usage(`The flag "--${flag.name}" is a switch: write it alone, or as --${flag.name}=true or =false.`)
+        throw usage(`The flag "--${flag.name}" is a switch. Use it without a value, or with =true or =false.`)
       }
       value = written
     }
     const earlier = flags.get(flag.name)
     if (earlier === undefined) flags.set(flag.name, [value])
     else if (flag.repeated === true) earlier.push(value)
-    else throw usage(`The flag "--${flag.name}" is given twice ("${earlier[0]}" and "${value}"): leave one out.`)
+    else throw usage(`The flag "--${flag.name}" is given twice ("${earlier[0]}" and "${value}"). Remove one.`)
   }
   const help = flags.has("help")
   if (!help) checkArguments(command, path, positional)

@@ -1,11 +1,11 @@
-/** Asks for a password on the terminal, without showing it. */
+/** Prompts for a password on the terminal without echoing it. */
 import { Writable } from "node:stream"
 import { CliFailure, usage } from "../CliFailure.ts"
 
 export async function askPassword(question: string, instead: string): Promise<string> {
-  if (process.stdin.isTTY !== true) throw usage(`There is no terminal to ask for a password: ${instead}`)
+  if (process.stdin.isTTY !== true) throw usage(`Cannot prompt for a password without a terminal. ${instead}`)
   const { createInterface } = await import("node:readline")
-  // What is typed is echoed to nobody.
+  // Discards the echo.
   const output = new Writable({ write: (_chunk, _encoding, done) => done() })
   const lines = createInterface({ input: process.stdin, output, terminal: true })
   process.stderr.write(`${question}: `)
@@ -14,6 +14,6 @@ export async function askPassword(question: string, instead: string): Promise<st
     lines.on("SIGINT", () => reject(new CliFailure("Interrupted.", 130)))
   }).finally(() => lines.close())
   process.stderr.write("\n")
-  if (answer === "") throw usage("No password was typed.")
+  if (answer === "") throw usage("No password was entered.")
   return answer
 }

@@ -1,8 +1,8 @@
 /**
- * "Did you mean": the known name that is nearest to what was written.
+ * "Did you mean" suggestions: finds the known name that is closest to the user's input.
  */
 
-/** Insertions, deletions, replacements and swaps of neighbours between two words. */
+/** Counts the insertions, deletions, substitutions and adjacent swaps between two words. */
 export function editDistance(a: string, b: string): number {
   const width = b.length + 1
   const rows = new Uint16Array((a.length + 1) * width)
@@ -22,7 +22,7 @@ export function editDistance(a: string, b: string): number {
   return rows[a.length * width + b.length]!
 }
 
-/** The nearest of `known`, or undefined when nothing is near enough to be a slip of the pen. */
+/** Returns the closest name in `known`, or undefined if none is close enough to suggest a typo. */
 export function nearest(written: string, known: Iterable<string>): string | undefined {
   const bound = Math.max(1, Math.floor(written.length / 3))
   let best: string | undefined
@@ -38,7 +38,7 @@ export function nearest(written: string, known: Iterable<string>): string | unde
   return best
 }
 
-/** ` Did you mean "x"?`, or nothing. */
+/** Returns ` Did you mean "x"?`, or an empty string. */
 export function didYouMean(written: string, known: Iterable<string>, prefix = ""): string {
   const name = nearest(written, known)
   return name === undefined ? "" : ` Did you mean "${prefix}${name}"?`

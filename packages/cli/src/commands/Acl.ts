@@ -1,8 +1,7 @@
 /**
- * `acl list | add | remove | test`, against any Kafka-compatible cluster with an authorizer.
+ * `acl list | add | remove | test`, for any Kafka-compatible cluster with an authorizer.
  *
- * A resource is named by a flag of its type. `orders-*` is every name that begins so, `*` every one there is: Kafka's PREFIXED and
- * its wildcard.
+ * Each resource type has its own flag. `orders-*` is a PREFIXED pattern, and `*` is Kafka's wildcard.
  */
 import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
 import {
@@ -65,20 +64,20 @@ function withLogin(parsed: Parsed): Parsed {
   return { ...parsed, flags: new Map(parsed.flags).set("user", logins) }
 }
 
-/** The resources that the flags name. */
+/** Returns the resources that the flags name. */
 function resourcesOf(parsed: Parsed): ReadonlyArray<Resource> {
   const named = FLAGS.flatMap(([flag, type]) =>
     (parsed.flags.get(flag) ?? [])
       .filter((text) => isResource(flag, text))
       .map((text) => {
-        if (text === "") throw usage(`--${flag} is empty: give a name, a beginning such as orders-*, or * for all.`)
+        if (text === "") throw usage(`--${flag} is empty. Give a name, a prefix such as orders-*, or * for all.`)
         return patternOf(type, text)
       })
   )
   return switched(parsed, "cluster") ? [...named, patternOf(ResourceType.CLUSTER, CLUSTER_NAME)] : named
 }
 
-/** `alice` is `User:alice`. */
+/** Expands `alice` to `User:alice`. */
 function principalOf(text: string): string {
   const read = parsePrincipal(text.includes(":") ? text : `${USER}:${text}`)
   if (Result.isFailure(read)) throw usage(read.failure)
@@ -90,20 +89,20 @@ function operationsOfText(text: string): ReadonlyArray<Operation> {
     const found = codeOf(Operation, word.trim())
     if (found === undefined || found <= Operation.ANY) {
       const names = Object.keys(Operation).filter((name) => Operation[name as keyof typeof Operation] > Operation.ANY)
-      throw usage(`"${word}" is no operation. There are: ${names.join(", ").toLowerCase().replaceAll("_", "-")}.`)
+      throw usage(`"${word}" is not an operation. Valid operations: ${names.join(", ").toLowerCase().replaceAll("_", "-")}.`)
     }
     return found
   })
 }
 
-/** What an ACL would say about a thing that nobody can do is a mistake. */
+/** Rejects a resource that supports none of the operations, because such an ACL would have no effect. */
 function checkFits(operations: ReadonlyArray<Operation>, resources: ReadonlyArray<Resource>): void {
   for (const { resourceType } of resources) {
     const possible = operationsOf(resourceType)
     if (operations.some((operation) => operation === Operation.ALL || possible.includes(operation))) continue
     const wanted = operations.map((operation) => wordOf(Operation, operation)).join(", ")
     throw usage(
-      `A ${wordOf(ResourceType, resourceType)} knows no ${wanted}. It knows: ${possible.map((one) => wordOf(Operation, one)).join(", ")}.`
+      `A ${wordOf(ResourceType, resourceType)} does not support ${wanted}. It supports: ` + `${possible.map((one) => wordOf(Operation, one)).join(", ")}.`
     )
   }
 }
@@ -113,13 +112,13 @@ function aclsOf(parsed: Parsed): ReadonlyArray<Acl> {
   const principal = principalOf(who)
   const operations = operationsOfText(what)
   const resources = resourcesOf(parsed)
-  if (resources.length === 0) throw usage("Name what it is about: --topic, --group, --transactional-id or --cluster.")
+  if (resources.length === 0) throw usage("Specify a resource with --topic, --group, --transactional-id or --cluster.")
   checkFits(operations, resources)
   const host = parsed.flags.get("host")?.[0] ?? WILDCARD
   const permission = switched(parsed, "deny") ? Permission.DENY : Permission.ALLOW
   return resources.flatMap((resource) =>
     operations
-      // `read` of a topic and its group at once; each takes what it knows.
+      // With several resources, each gets only the operations that it supports.
       .filter((operation) => operation === Operation.ALL || operationsOf(resource.resourceType).includes(operation))
       .map((operation) => ({ ...resource, principal, host, operation, permission }))
   )
@@ -149,24 +148,24 @@ export async function list(parsed: Parsed): Promise<number> {
   const found = await withClient(withLogin(parsed), (client) =>
     Effect.forEach(filtersOf(parsed), (filter) => AclAdmin.listAcls(client, filter))
   )
-  show(parsed, found.flat(), "There are no ACLs for that.")
+  show(parsed, found.flat(), "No ACLs match.")
   return 0
 }
 
 export async function remove(parsed: Parsed): Promise<number> {
   const gone = await withClient(withLogin(parsed), (client) => AclAdmin.deleteAcls(client, filtersOf(parsed)))
-  show(parsed, gone, "There are no ACLs for that: nothing is removed.")
+  show(parsed, gone, "No ACLs match. Nothing was removed.")
   return 0
 }
 
-/** May somebody do that, and by which rule? Ends with 1 when not. */
+/** Prints whether a principal may perform an operation, and which rule decides it. Exits with 1 if access is denied. */
 export async function test(parsed: Parsed): Promise<number> {
   const [who = "", what = ""] = parsed.arguments
   const read = parsePrincipal(principalOf(who))
   const [operation, ...others] = operationsOfText(what)
   const [resource, ...more] = resourcesOf(parsed)
   if (Result.isFailure(read) || operation === undefined || resource === undefined || others.length + more.length > 0) {
-    throw usage("One operation and one resource are tested at a time: acl test alice read --topic orders.")
+    throw usage('Test one operation on one resource at a time, such as "acl test alice read --topic orders".')
   }
   checkFits([operation], [resource])
   const asker = { principal: read.success, host: parsed.flags.get("host")?.[0] ?? "127.0.0.1" }
@@ -199,15 +198,15 @@ const reason = (rule: Rule): string => {
     case "SuperUser":
       return "it is a super user."
     case "NoneFits":
-      return "there are ACLs for that, but none that allows it."
+      return "the resource has ACLs, but none of them allows this."
     case "Unlisted":
       return rule.allowed
-        ? "there is no ACL for that, and allow.everyone.if.no.acl.found is true."
-        : "there is no ACL for that."
+        ? "the resource has no ACLs, and allow.everyone.if.no.acl.found is true."
+        : "the resource has no ACLs."
     case "Acl": {
       const { principal, operation, host, resourceName, patternType, permission } = rule.acl
       const where = patternType === PatternType.PREFIXED ? `${resourceName}*` : resourceName
-      return `an ACL ${permission === Permission.DENY ? "denies" : "allows"} ${principal} from ${host} ${wordOf(Operation, operation)} on ${where}.`
+      return `an ACL ${permission === Permission.DENY ? "denies" : "allows"} ${wordOf(Operation, operation)} on ` + `${where} for ${principal} from host ${host}.`
     }
   }
 }

@@ -1,4 +1,5 @@
-/** `backup` and `restore`: flags, the summary, and what to do after a failure. The work is in `../backup`. */
+/** `backup` and `restore`: flags, the summary, and advice after a failure. The implementation is in `../backup`. */
+import { plural } from "../render/plural.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { backUp } from "../backup/Backup.ts"
@@ -10,8 +11,6 @@ import { CliFailure, usage } from "../CliFailure.ts"
 import { print, switched } from "./Flags.ts"
 import { optionalInt, pairs } from "./Topic.ts"
 import { withClient } from "./WithClient.ts"
-
-const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`
 
 interface Summary {
   readonly sentence: string
@@ -43,7 +42,7 @@ export function backup(parsed: Parsed): Promise<number> {
     const groups = new Set(manifest.offsets.map(({ group }) => group)).size
     const size = `${(bytes / 1e6).toFixed(1)} MB`
     return {
-      sentence: `Backed up ${counted(topics.length, "topic")} (${size}) and the offsets of ${counted(groups, "group")} to ${directory}.`,
+      sentence: `Backed up ${plural(topics.length, "topic")} (${size}) and the offsets of ${plural(groups, "group")} to ${directory}.`,
       fields: { topics, bytes, groups }
     }
   })
@@ -77,7 +76,7 @@ export function restore(parsed: Parsed): Promise<number> {
     const verified = await Effect.runPromise(verifyTopics(directory, manifest, [...options.topics.keys()], progress))
     const topics = verified.map(({ name }) => options.topics.get(name) ?? name)
     const records = countRecords(verified)
-    const content = `${counted(records, "record")} in ${counted(topics.length, "topic")}`
+    const content = `${plural(records, "record")} in ${plural(topics.length, "topic")}`
     if (switched(parsed, "verify-only")) {
       return { sentence: `The backup from ${manifest.startedAt} is intact: ${content}.`, fields: { topics, records } }
     }
@@ -86,7 +85,7 @@ export function restore(parsed: Parsed): Promise<number> {
     )
     const earlier = alreadyRestored === 0 ? "" : ` The cluster already had ${alreadyRestored} of these records.`
     return {
-      sentence: `Restored ${content} and the offsets of ${counted(groups, "group")}.${earlier}`,
+      sentence: `Restored ${content} and the offsets of ${plural(groups, "group")}.${earlier}`,
       fields: { topics, records, alreadyRestored, groups }
     }
   })

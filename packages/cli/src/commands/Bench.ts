@@ -1,6 +1,8 @@
 /**
- * `bench`: plan → ground → run → read back → report. The exit code is 1 when a request failed or a record is off.
+ * `bench`: reads the plan, prepares the topic, runs, reads the records back and reports. The exit code is 1 if a
+ * request failed or a record fails verification.
  */
+import { plural } from "../render/plural.ts"
 import { randomBytes } from "node:crypto"
 import { writeFileSync } from "node:fs"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
@@ -30,7 +32,7 @@ export async function bench(parsed: Parsed): Promise<number> {
   )
   const json = parsed.flags.get("json")?.[0]
   const csv = parsed.flags.get("csv")?.[0]
-  // A result on the standard output is alone there.
+  // If JSON or CSV goes to stdout, the table goes to stderr.
   const onStdout = json === "-" || csv === "-"
   ;(onStdout ? process.stderr : process.stdout).write(`${renderResults(results)}\n`)
   if (json !== undefined) write(json, toJson(plan, target, VERSION, results))
@@ -51,7 +53,7 @@ function write(path: string, text: string): void {
   try {
     writeFileSync(path, `${text}\n`)
   } catch (error) {
-    throw new CliFailure(`The result cannot be written to ${path}: ${(error as Error).message}.`)
+    throw new CliFailure(`Cannot write the result to ${path}: ${(error as Error).message}.`)
   }
 }
 
@@ -85,8 +87,8 @@ const measure = (
       return started
     }
     yield* Effect.addFinalizer(() => Effect.sync(() => clearInterval(timer)))
-    tell(`${mode}: ${plan.concurrency} connections, topic ${ground.topic}, ${ground.startOffsets.length} partitions`)
-    // A scope of its own: its connections are closed before anything is read back.
+    tell(`${mode}: ${plural(plan.concurrency, "connection")}, topic ${ground.topic}, ` + `${plural(ground.startOffsets.length, "partition")}`)
+    // A separate scope closes the run's connections before the records are read back.
     yield* Effect.scoped(RUN[mode]({ ground, plan, ledger, startMeter }))
     clearInterval(timer)
     const window = meter!.result(performance.now())
@@ -100,7 +102,7 @@ const measure = (
       toldAt = performance.now()
       tell(`reading back: ${read.toLocaleString("en-US")} of ${ledger.confirmedTotal.toLocaleString("en-US")} records`)
     })
-    // What was measured is worth telling also when the server is gone by now.
+    // The measurement is still reported if the server has gone down by now.
     const unread = yield* reading.pipe(
       Effect.as(undefined),
       Effect.catch((error) => Effect.succeed(error.message))

@@ -1,7 +1,8 @@
 /**
- * `cert dev`: a throw-away authority, and certificates that it has signed, to try TLS out. They are for development: the authority's key is
- * thrown away at once, so that nobody can sign more.
+ * `cert dev`: creates a throwaway CA and certificates signed by it, for trying out TLS in development. The CA's private
+ * key is discarded immediately, so no further certificates can be signed.
  */
+import { plural } from "../render/plural.ts"
 import { existsSync, mkdirSync, writeFileSync } from "node:fs"
 import { isIP } from "node:net"
 import { join } from "node:path"
@@ -27,9 +28,9 @@ export async function dev(parsed: Parsed): Promise<number> {
   const days = readInt(parsed.flags.get("days")?.[0] ?? "30", "--days", 1, 825, "a number of days")
   const clients = parsed.flags.get("client") ?? []
   const wrong = clients.find((client) => !/^[\w.@-]+$/.test(client))
-  if (wrong !== undefined) throw usage(`--client is "${wrong}", but a client's name has letters, digits and ._@- only.`)
+  if (wrong !== undefined) throw usage(`--client may contain only letters, digits and ._@-, but is "${wrong}".`)
   if (existsSync(join(directory, "ca.pem"))) {
-    throw new CliFailure(`${directory} has certificates already: remove it, or name another directory with --dir.`)
+    throw new CliFailure(`${directory} already contains certificates. Remove it, or choose another directory with --dir.`)
   }
   const wanted: ReadonlyArray<Wanted> = [
     { file: "broker.pem", subject: `CN=${names.at(-1)}`, names },
@@ -41,8 +42,8 @@ export async function dev(parsed: Parsed): Promise<number> {
     writeFileSync(join(directory, file), text, { mode: file === "ca.pem" ? 0o644 : 0o600 })
   print(
     [
-      `${directory} has an authority (ca.pem) and certificates with their keys: ${wanted.map(({ file }) => file).join(", ")}.`,
-      `They are valid for ${days} days, for ${names.join(", ")}.`,
+      `Created a CA certificate (ca.pem) and these certificates with private keys in ${directory}: ` + `${wanted.map(({ file }) => file).join(", ")}.`,
+      `They are valid for ${plural(days, "day")}. The broker certificate covers ${names.join(", ")}.`,
       "",
       `chronik-effect serve --listener clients=127.0.0.1:9092,protocol=SSL --tls-cert ${join(directory, "broker.pem")}`,
       `chronik-effect topic list --tls-ca ${join(directory, "ca.pem")}`
@@ -51,18 +52,19 @@ export async function dev(parsed: Parsed): Promise<number> {
   return 0
 }
 
-/** Texts by file: `ca.pem`, and each wanted certificate with its key. */
+/** Returns the PEM text by file name: `ca.pem`, and each requested certificate with its key. */
 export async function signedCertificates(
   wanted: ReadonlyArray<Wanted>,
   days: number
 ): Promise<ReadonlyMap<string, string>> {
-  // Its container of classes asks for metadata that it has no use for here, and refuses to load without.
+  // The library's dependency injection container does not load without the Reflect metadata API, although it is not
+  // used here.
   const none = () => undefined
   Object.assign(Reflect, { getMetadata: none, getOwnMetadata: none, defineMetadata: none })
   const x509 = await import("@peculiar/x509")
   const { subtle } = globalThis.crypto
   const keyPair = () => subtle.generateKey(ALGORITHM, true, ["sign", "verify"])
-  // An hour before: clocks differ.
+  // Backdated by an hour to allow for clock skew.
   const dates = { notBefore: new Date(Date.now() - 3_600_000), notAfter: new Date(Date.now() + days * DAY_MS) }
   const authorityKeys = await keyPair()
   const authority = await x509.X509CertificateGenerator.createSelfSigned({

@@ -1,6 +1,6 @@
 /**
- * Who the command line is to a cluster, and how it connects: from its own flags, or from a file that Kafka's clients are given
- * (`--command-config`). A flag wins over the file.
+ * The credentials and TLS settings of the command line's Kafka client. They come from flags or from a Kafka client
+ * properties file (`--command-config`). A flag overrides the file.
  */
 import { readFileSync } from "node:fs"
 import { authoritiesFrom, keysFromJava, storeFormat } from "@chronik-effect/core/config/KeyStores.ts"
@@ -18,7 +18,7 @@ export interface ClientAccess {
 }
 
 const given = (parsed: Parsed, flag: string, variable: string): string | undefined =>
-  // An empty variable is none.
+  // An empty variable counts as unset.
   parsed.flags.get(flag)?.[0] ?? (process.env[variable] || undefined)
 
 export const readText = (path: string, what: string): string => fileText(readBytes(path, what), path)
@@ -28,11 +28,11 @@ function readBytes(path: string, what: string): Buffer {
     return readFileSync(path)
   } catch (error) {
     if (!(error instanceof Error && "code" in error)) throw error
-    throw usage(`The ${what} cannot be read: ${error.message}.`)
+    throw usage(`Cannot read the ${what}: ${error.message}.`)
   }
 }
 
-/** A line end at the end of the file is an editor's. */
+/** Reads a password file, ignoring the trailing newline that editors add. */
 export const passwordIn = (path: string): string => {
   const password = readText(path, "password file").replace(/\r?\n$/, "")
   if (password === "") throw usage(`The password file ${path} is empty.`)
@@ -48,7 +48,7 @@ export async function accessOf(parsed: Parsed): Promise<ClientAccess> {
   const tls =
     ca === undefined
       ? fromFile.tls
-      : { ...fromFile.tls, ...(ca === "system" ? {} : { authorities: readText(ca, "file of authorities") }) }
+      : { ...fromFile.tls, ...(ca === "system" ? {} : { authorities: readText(ca, "CA file") }) }
   return { ...(login === undefined ? {} : { login }), ...(tls === undefined ? {} : { tls }) }
 }
 
@@ -56,12 +56,12 @@ async function loginOf(user: string, parsed: Parsed, inFile: ClientLogin | undef
   const file = given(parsed, "password-file", "CHRONIK_PASSWORD_FILE")
   const password =
     file === undefined
-      ? await askPassword(`Password of ${user}`, "give the file that holds it with --password-file.")
+      ? await askPassword(`Password for ${user}`, "Use --password-file.")
       : passwordIn(file)
   return { user, password, ...(inFile?.mechanism === undefined ? {} : { mechanism: inFile.mechanism }) }
 }
 
-/** `username="alice" password="secret"`, with a backslash before what is meant as it is. */
+/** Reads a field of `username="alice" password="secret"`. A backslash escapes the next character. */
 const jaasField = (text: string, name: string): string | undefined => {
   const match = new RegExp(
     `(?:^|\\s)${name}\\s*=\\s*(?:"((?:[^"\\\\]|\\\\.)*)"|'((?:[^'\\\\]|\\\\.)*)'|([^\\s;]+))`,
@@ -72,13 +72,13 @@ const jaasField = (text: string, name: string): string | undefined => {
 
 function accessIn(path: string): ClientAccess {
   const all = new Map(
-    parseProperties(readText(path, "file of --command-config")).map(({ name, value }) => [name, value])
+    parseProperties(readText(path, "--command-config file")).map(({ name, value }) => [name, value])
   )
   const protocol = all.get("security.protocol") ?? "PLAINTEXT"
   const jaas = all.get("sasl.jaas.config") ?? ""
   const [user, password] = [jaasField(jaas, "username"), jaasField(jaas, "password")]
   if (protocol.startsWith("SASL") && (user === undefined || password === undefined)) {
-    throw usage(`${path} asks for ${protocol}, and its sasl.jaas.config has no username and password.`)
+    throw usage(`${path} sets security.protocol=${protocol}, but its sasl.jaas.config lacks a username or password.`)
   }
   const mechanism = all.get("sasl.mechanism")
   const token = jaasField(jaas, "tokenauth") === "true"
@@ -112,14 +112,14 @@ function tlsIn(path: string, all: ReadonlyMap<string, string>): ClientTls {
   }
 }
 
-/** Java finds out what a store is, whatever its type is said to be, and so does this. */
+/** Detects a store's format from its content and ignores the declared type, as Java does. */
 const pemIn = (path: string, store: string, file: string): string => {
   const bytes = readBytes(file, store)
   const format = storeFormat(bytes)
   if (format === "PEM") return new TextDecoder().decode(bytes)
-  if (format === undefined) throw usage(`${file} is the ${store} of ${path}, and holds no PEM.`)
+  if (format === undefined) throw usage(`${file} (the ${store} in ${path}) is not a PEM file.`)
   if (store === "ssl.truststore")
-    throw usage(`${file} is the ${store} of ${path}, and no PEM. ${authoritiesFrom(format, file)}.`)
-  const way = format === "JKS" ? keysFromJava(file) : "Say that it is PKCS12: ssl.keystore.type=PKCS12"
-  throw usage(`${file} is the ${store} of ${path}, and no PEM. ${way}.`)
+    throw usage(`${file} (the ${store} in ${path}) is not a PEM file. ${authoritiesFrom(format, file)}.`)
+  const way = format === "JKS" ? keysFromJava(file) : "Set ssl.keystore.type=PKCS12"
+  throw usage(`${file} (the ${store} in ${path}) is not a PEM file. ${way}.`)
 }

@@ -1,4 +1,5 @@
 /** `cluster conflict`: prints a file of saved records (`server/replication/SavedFiles`) as the lines that `produce --json` reads. */
+import { plural } from "../render/plural.ts"
 import { type FileHandle, open } from "node:fs/promises"
 import { basename, dirname, resolve } from "node:path"
 import { HEADER_BYTES, isTransactional, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -35,7 +36,7 @@ export async function conflict(parsed: Parsed): Promise<number> {
     await file.close()
   }
   if (transactional > 0) {
-    process.stderr.write(`${transactional} of these records belong to transactions, which may have been aborted.\n`)
+    process.stderr.write(`The output includes ${plural(transactional, "transactional record")}, which may have been aborted.\n`)
   }
   return 0
 }
@@ -44,7 +45,7 @@ async function* batchesOf(file: FileHandle, path: string): AsyncGenerator<Uint8A
   const { size } = await file.stat()
   const read = async (position: number, length: number) => {
     if (length < HEADER_BYTES || length > Math.min(size - position, BATCH_BYTES_MAX)) {
-      throw new CliFailure(`${path} is damaged: there is no whole record batch at byte ${position}.`)
+      throw new CliFailure(`${path} is damaged: there is no complete record batch at byte ${position}.`)
     }
     return (await file.read(new Uint8Array(length), 0, length, position)).buffer
   }
@@ -65,7 +66,7 @@ function recordsIn(batch: Uint8Array, firstOffset: number, path: string): Readon
       if (offset < firstOffset) continue
       records.push({ offset, timestamp, key: reader.key(), value: reader.value(), headers: reader.headers() })
     }
-    return reader.malformed ? clientError("protocol", `A batch does not parse: ${reader.problem}.`) : undefined
+    return reader.malformed ? clientError("protocol", `Cannot parse a record batch: ${reader.problem}.`) : undefined
   })
   if (typeof next !== "number") throw new CliFailure(`${path} is damaged. ${next.message}`)
   return records

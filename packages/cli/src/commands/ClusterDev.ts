@@ -1,9 +1,10 @@
 /**
- * `cluster dev`: a cluster of real processes from one terminal, to try it out and to break it.
+ * `cluster dev`: runs a multi-process cluster from one terminal, for experiments and fault injection.
  *
- * This side is the terminal: a line for what happens to a node, keys, Ctrl-C. The processes are `dev/DevCluster`'s, and orders
- * from other terminals come through `dev/DevControl`.
+ * This module handles the terminal: status lines, keys and Ctrl-C. `dev/DevCluster` manages the processes, and commands
+ * from other terminals arrive through `dev/DevControl`.
  */
+import { plural } from "../render/plural.ts"
 import { mkdirSync } from "node:fs"
 import { resolve } from "node:path"
 import type { Parsed } from "../args/Command.ts"
@@ -19,10 +20,10 @@ import { watchStarter } from "./Starter.ts"
 export const DEFAULT_DIRECTORY = "./chronik-cluster"
 const DEFAULT_NODES = "3"
 const DEFAULT_PORT = "9092"
-/** Each has a key. */
+/** Each node is selected with a single digit key. */
 const NODES_MAX = 9
 const EXIT_INTERRUPTED = 130
-/** Nodes that are still there by then end by themselves, when they see that this process is gone. */
+/** Nodes that are still running after this time exit on their own once this process is gone. */
 const KILL_MS_MAX = 2_000
 const CTRL_C = "\u0003"
 
@@ -43,10 +44,10 @@ export async function dev(parsed: Parsed): Promise<number> {
   const cluster = new DevCluster({ nodes, kafkaPort, directory, set: parsed.flags.get("set") ?? [], tell })
   const orders = await listenForOrders(directory, cluster.carry)
   if (orders === undefined) {
-    throw new CliFailure(`A cluster runs in ${directory} already: stop that one, or choose another with --data-dir.`)
+    throw new CliFailure(`A cluster is already running in ${directory}. Stop it, or choose another directory with --data-dir.`)
   }
   const stopped = untilStopped(cluster)
-  print(`${nodes} ${nodes === 1 ? "node starts" : "nodes start"}; data and logs are in ${directory}`)
+  print(`Starting ${plural(nodes, "node")}. Data and logs are in ${directory}`)
   try {
     await cluster.start()
     if (!stopped.asked) {
@@ -61,19 +62,19 @@ export async function dev(parsed: Parsed): Promise<number> {
   return 0
 }
 
-/** What to type in another terminal; as this command was typed. */
+/** Returns example commands for another terminal, matching the way this command was invoked. */
 function next(kafkaPort: number, parsed: Parsed): string {
   const program = process.env.npm_lifecycle_event === "npx" ? "npx chronik-effect" : "chronik-effect"
   const at = kafkaPort === Number(DEFAULT_PORT) ? "" : ` -b 127.0.0.1:${kafkaPort}`
   const where = parsed.flags.has("data-dir") ? ` --data-dir ${parsed.flags.get("data-dir")![0]}` : ""
   const rows = [
-    [`${program} topic create orders --partitions 6${at}`, "a replica on each node"],
-    [`${program} cluster status${at}`, "who leads, who is behind"],
+    [`${program} topic create orders --partitions 6${at}`, "create a replicated topic"],
+    [`${program} cluster status${at}`, "show nodes and problems"],
     [`${program} cluster dev kill 2${where}`, "or pause, resume, cut, mend, restart"]
   ]
   const width = Math.max(...rows.map(([command]) => command!.length))
   const keys = process.stdin.isTTY
-    ? "\nKeys: k2 kills node 2, p2 pauses it, c2 lets it continue, r2 restarts it, x2 cuts it off, m2 mends that. Ctrl-C stops all."
+    ? "\nKeys for node 2: k2 kill, p2 pause, c2 resume, r2 restart, x2 cut off, m2 reconnect. Ctrl-C stops all nodes."
     : ""
   return `In another terminal:\n${rows.map(([command, why]) => `  ${command!.padEnd(width)}   ${why}`).join("\n")}${keys}`
 }
@@ -83,7 +84,7 @@ interface Stop {
   readonly done: Promise<void>
 }
 
-/** Signals and keys. The first stop is in order, the second at once. */
+/** Handles signals and keys. The first stop request is graceful; the second kills the nodes. */
 function untilStopped(cluster: DevCluster): Stop {
   let finish: () => void = () => {}
   const stop: Stop = {
@@ -94,7 +95,7 @@ function untilStopped(cluster: DevCluster): Stop {
   }
   const onStop = () => {
     const ending = stop.asked ? cluster.kill() : cluster.stop()
-    if (!stop.asked) print("Stopping all nodes; once more to stop at once.")
+    if (!stop.asked) print("Stopping all nodes. Press Ctrl-C again to kill them.")
     else setTimeout(() => process.exit(EXIT_INTERRUPTED), KILL_MS_MAX).unref()
     stop.asked = true
     ending.then(finish)
@@ -121,14 +122,14 @@ function readKeys(cluster: DevCluster, onStop: () => void): void {
   })
 }
 
-/** `cluster dev kill 2`, from any terminal. */
+/** Runs a command such as `cluster dev kill 2` from any terminal. */
 export async function order(parsed: Parsed): Promise<number> {
   const action = parsed.command.name as Action
-  const node = readInt(parsed.arguments[0]!, "The node", 1, NODES_MAX, "a node")
+  const node = readInt(parsed.arguments[0]!, "The node", 1, NODES_MAX, "a node ID")
   const directory = directoryOf(parsed)
   const answer = await giveOrder(directory, { action, node })
   if (answer === undefined) {
-    throw usage(`No cluster runs in ${directory}: start one with "chronik-effect cluster dev", or name its --data-dir.`)
+    throw usage(`No cluster is running in ${directory}. Start one with "chronik-effect cluster dev", or pass the ` + "--data-dir of the running cluster.")
   }
   if (!answer.done) throw new CliFailure(answer.sentence)
   print(answer.sentence)

@@ -1,7 +1,8 @@
 /**
- * `cluster add-node | remove-node | transfer-leadership`: who belongs to the cluster, and who is its controller.
+ * `cluster add-node | remove-node | transfer-leadership`: cluster membership and the choice of controller.
  *
- * Each order is a wish that the metadata keeps: when this program ends early, or its broker does, the cluster goes on with it.
+ * The cluster metadata stores each requested change, so the cluster completes it even if this program or its broker
+ * exits early.
  */
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import { clusterStatus, spreadReplicas } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
@@ -25,9 +26,9 @@ import { withClient } from "./WithClient.ts"
 const NODE_MAX = 2_147_483_647
 const LOOK_MS = 200
 
-const nodeOf = (parsed: Parsed): number => readInt(parsed.arguments[0]!, "the node", 0, NODE_MAX, "a node's number")
+const nodeOf = (parsed: Parsed): number => readInt(parsed.arguments[0]!, "The node", 0, NODE_MAX, "a node ID")
 
-/** Looks until it is so, or until --timeout is over. */
+/** Polls until the condition holds or --timeout expires. */
 const until = <A>(
   client: KafkaClient,
   look: Effect.Effect<A, ClientError>,
@@ -59,13 +60,13 @@ export async function addNode(parsed: Parsed): Promise<number> {
   )
   const shared = isThere && switched(parsed, "spread") ? await withClient(parsed, shareOut) : undefined
   return tell(parsed, node, isThere, [
-    `Node ${node} belongs to the cluster. ${shared ?? ITS_SHARE}`,
-    `Node ${node} will be taken in when it is there: start it with --node-id ${node}, its own --peer address and that of a node of the cluster.`
+    `Node ${node} has joined the cluster. ${shared ?? ITS_SHARE}`,
+    `Node ${node} will join the cluster once it is running. Start it with --node-id ${node} and two --peer ` + "flags: its own address and the address of an existing node."
   ])
 }
 
 const ITS_SHARE =
-  'New topics use it; what is there stays where it is until "cluster rebalance --spread" gives each node its share.'
+  'New topics will use it. To move existing replicas to it, run "cluster rebalance --spread".'
 
 const shareOut = (client: KafkaClient) =>
   Effect.gen(function* () {
@@ -73,7 +74,7 @@ const shareOut = (client: KafkaClient) =>
     const [first] = refused
     if (first === undefined) return sayMoves(moves.length)
     const reason = `${first.topic}-${first.partition}: ${first.reason}`
-    return yield* Effect.fail(new CliFailure(`Not every partition could be moved. ${reason}`, EXIT_FAILED))
+    return yield* Effect.fail(new CliFailure(`Some partitions could not be reassigned. ${reason}`, EXIT_FAILED))
   })
 
 export async function removeNode(parsed: Parsed): Promise<number> {
@@ -94,8 +95,8 @@ export async function removeNode(parsed: Parsed): Promise<number> {
     })
   )
   return tell(parsed, node, isGone, [
-    `Node ${node} has left the cluster, and its process ends.`,
-    stuck ?? `Node ${node} is leaving: what it has still moves to the others. "cluster status" shows how far it is.`
+    `Node ${node} has left the cluster, and its process will exit.`,
+    stuck ?? `Node ${node} is leaving: its replicas are still being reassigned to other nodes. "cluster status" shows the progress.`
   ])
 }
 
@@ -113,7 +114,7 @@ export async function transferLeadership(parsed: Parsed): Promise<number> {
   return tell(parsed, node, outcome === "leads", [
     `Node ${node} is the controller.`,
     outcome === "gone"
-      ? `Node ${node} is gone, and cannot be the controller: start it, or name another.`
-      : `Node ${node} has not become the controller: another one may be quicker to answer. Ask again.`
+      ? `Node ${node} is down and cannot become the controller. Start it, or choose another node.`
+      : `Node ${node} did not become the controller; another node may have won the election. Try again.`
   ])
 }

@@ -1,6 +1,7 @@
 /**
- * `cluster rebalance | reassign`: who leads, and where replicas are, of any Kafka-compatible cluster.
+ * `cluster rebalance | reassign`: partition leadership and replica placement, for any Kafka-compatible cluster.
  */
+import { nodeList, plural } from "../render/plural.ts"
 import { findTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import * as ClusterAdmin from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import { factorProblem } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
@@ -15,7 +16,7 @@ const NODE_MAX = 2_147_483_647
 const PARTITION_MAX = 1_000_000
 const FACTOR_MAX = 1_000
 
-/** The exit code: not all was done. */
+/** Prints the outcome. Returns 1 if any partition was rejected. */
 function tell(parsed: Parsed, refused: ReadonlyArray<ClusterAdmin.Refused>, done: string): number {
   if (switched(parsed, "json")) {
     print(JSON.stringify({ done: refused.length === 0, refused }))
@@ -27,11 +28,11 @@ function tell(parsed: Parsed, refused: ReadonlyArray<ClusterAdmin.Refused>, done
   return 0
 }
 
-/** What is said of replicas that are shared out anew. */
+/** Describes the outcome of spreading replicas. */
 export const sayMoves = (count: number): string =>
   count === 0
-    ? "Every node has its share of the replicas."
-    : `${count} ${count === 1 ? "partition gets" : "partitions get"} other replicas, or another order of them: "cluster status" shows what still moves.`
+    ? "The replicas are already spread evenly."
+    : `Reassigning or reordering the replicas of ${plural(count, "partition")}. "cluster status" shows the progress.`
 
 export async function rebalance(parsed: Parsed): Promise<number> {
   if (switched(parsed, "spread")) {
@@ -41,7 +42,7 @@ export async function rebalance(parsed: Parsed): Promise<number> {
   return tell(
     parsed,
     await withClient(parsed, ClusterAdmin.electPreferred),
-    "Every partition is led by its first replica."
+    "Every partition is led by its preferred replica."
   )
 }
 
@@ -52,12 +53,12 @@ export async function reassign(parsed: Parsed): Promise<number> {
   const factor = parsed.flags.get("replication-factor")?.[0]
   if ([text !== undefined, factor !== undefined, cancel].filter((said) => said).length !== 1) {
     throw usage(
-      "Say where the replicas are to be, --replicas 1,2,3, or how many, --replication-factor 3, or stop the moves, --cancel."
+      "Specify exactly one of --replicas (such as 1,2,3), --replication-factor and --cancel."
     )
   }
   if (factor !== undefined)
     return resize(parsed, topic, readInt(factor, "--replication-factor", 1, FACTOR_MAX, "a number of replicas"))
-  const replicas = text?.split(",").map((node) => readInt(node, "--replicas", 0, NODE_MAX, "a node")) ?? null
+  const replicas = text?.split(",").map((node) => readInt(node, "--replicas", 0, NODE_MAX, "a node ID")) ?? null
   const wanted = (parsed.flags.get("partition") ?? []).map((one) =>
     readInt(one, "--partition", 0, PARTITION_MAX, "a partition")
   )
@@ -71,18 +72,17 @@ export async function reassign(parsed: Parsed): Promise<number> {
     })
   )
   const what = wanted.length === 0 ? topic : wanted.map((partition) => `${topic}-${partition}`).join(", ")
-  const verb = wanted.length > 1 ? "move" : "moves"
-  return tell(parsed, refused, cancel ? sayCancelled(topic, cancelled) : `${what} ${verb} to ${text}.`)
+  return tell(parsed, refused, cancel ? sayCancelled(topic, cancelled) : `Reassigning ${what} to ${nodeList(replicas ?? [])}.`)
 }
 
 const sayCancelled = (topic: string, partitions: ReadonlyArray<number>): string =>
   partitions.length === 0
-    ? `${topic} has no move to cancel. Nothing has changed.`
+    ? `${topic} has no reassignment to cancel. Nothing has changed.`
     : `Cancelled: ${partitions.map((partition) => `${topic}-${partition}`).join(", ")}. The original replicas are being restored; "cluster status" shows the progress.`
 
-/** As many replicas as asked for, on the nodes that have least; those that are there stay where they are. */
+/** Changes the replication factor. Existing replicas stay; new ones go to the nodes that have the fewest. */
 async function resize(parsed: Parsed, topic: string, factor: number): Promise<number> {
-  if (parsed.flags.has("partition")) throw usage("--replication-factor is one for all partitions of a topic.")
+  if (parsed.flags.has("partition")) throw usage("--replication-factor applies to the whole topic and cannot be combined with --partition.")
   const { moves, refused } = await withClient(parsed, (client) =>
     Effect.gen(function* () {
       yield* findTopic(client, topic)
@@ -91,5 +91,5 @@ async function resize(parsed: Parsed, topic: string, factor: number): Promise<nu
       return yield* ClusterAdmin.spreadReplicas(client, { topic, factor })
     })
   )
-  return tell(parsed, refused, moves.length === 0 ? `${topic} has ${factor} replicas.` : sayMoves(moves.length))
+  return tell(parsed, refused, moves.length === 0 ? `${topic} already has replication factor ${factor}.` : sayMoves(moves.length))
 }

@@ -1,4 +1,7 @@
-/** `cluster recover`: turns the stopped survivor of a lost majority into a cluster of one. It works on the data directory alone. */
+/**
+ * `cluster recover`: turns a stopped node into a single-node cluster after the majority is lost. It needs only the data
+ * directory.
+ */
 import type { RecoveryReport, ReplicaState } from "@chronik-effect/core/metadata/SoleSurvivor.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
@@ -18,7 +21,7 @@ const LOSSES: ReadonlyArray<readonly [ReplicaState, replica: string, loss: strin
 
 export async function recover(parsed: Parsed): Promise<number> {
   const directory = parsed.flags.get("data-dir")?.[0]
-  if (directory === undefined) throw usage("Name the data directory of the surviving node: --data-dir DIR.")
+  if (directory === undefined) throw usage("Specify the data directory of the surviving node with --data-dir.")
   const { recoverDirectory } = await import("@chronik-effect/server/cluster/Recovery.ts")
   const report = await Effect.runPromise(
     Effect.mapError(
@@ -31,7 +34,7 @@ export async function recover(parsed: Parsed): Promise<number> {
 }
 
 export function recoveryText({ node, outcome, clusterId, removedNodes, partitions }: RecoveryReport): string {
-  if (outcome === "unchanged") return `Node ${node} is a cluster of one already. Nothing was changed.`
+  if (outcome === "unchanged") return `Node ${node} is already a single-node cluster. Nothing was changed.`
   const rows = LOSSES.flatMap(([state, replica, loss]) => {
     const affected = partitions.filter((one) => one.state === state)
     return [...Map.groupBy(affected, ({ topic }) => topic)].map(([topic, some]) => [
@@ -53,12 +56,12 @@ export function recoveryText({ node, outcome, clusterId, removedNodes, partition
       ? ['Transactions can be left open: check with "transaction find-hanging" afterwards.']
       : []),
     outcome === "planned"
-      ? `Nothing was changed. If the other nodes are lost for good, add --execute to make node ${node} a cluster of one.${removed}`
-      : `Node ${node} is now a cluster of one, with the new ID ${clusterId}.${removed}\nStart it with its own address as the only --peer. Other nodes can join with empty data directories ("cluster add-node").`
+      ? `Nothing was changed. If the other nodes are lost for good, add --execute to make node ${node} a ` + `single-node cluster.${removed}`
+      : `Node ${node} is now a single-node cluster with the new ID ${clusterId}.${removed}\nStart it with its ` + `own address as the only --peer. Other nodes can join with empty data directories ("cluster add-node").`
   ].join("\n")
 }
 
-/** `0-2,5` for ascending numbers. */
+/** Formats ascending numbers as ranges: `0-2,5`. */
 const ranges = (numbers: ReadonlyArray<number>): string =>
   [...Map.groupBy(numbers, (number, i) => number - i).values()]
     .map((run) => (run.length === 1 ? `${run[0]}` : `${run[0]}-${run.at(-1)}`))

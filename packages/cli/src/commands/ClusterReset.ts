@@ -23,7 +23,7 @@ const consequences = (topic: string, partition: number): string =>
 export async function reset(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
   const text = parsed.flags.get("partition")?.[0]
-  if (text === undefined) throw usage("Name the partition to reset: --partition N.")
+  if (text === undefined) throw usage("Specify the partition to reset with --partition.")
   const partition = readInt(text, "--partition", 0, PARTITION_MAX, "a partition")
   const execute = switched(parsed, "execute")
   const { accepted, message } = await withClient(parsed, (client) => resetPartition(client, topic, partition, execute))

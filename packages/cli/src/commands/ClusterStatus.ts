@@ -1,6 +1,7 @@
 /**
- * `cluster status`: the nodes, the controller, and what is wrong, for any Kafka-compatible cluster.
+ * `cluster status`: shows the nodes, the controller and any problems of a Kafka-compatible cluster.
  */
+import { nodeList } from "../render/plural.ts"
 import { type Move, openListeners } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import {
   type ClusterHealth,
@@ -16,10 +17,10 @@ import { print, switched } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 export const NO_CONTROLLER =
-  "There is no controller: too few of the nodes that vote on the metadata reach each other. All this is as the last one saw it."
-/** Of each kind of trouble; the rest is counted. */
+  "There is no controller: a majority of the voting nodes cannot reach each other. This status is the last " + "known state."
+/** The number of lines shown per kind of problem. The rest are only counted. */
 const SHOWN_MAX = 20
-/** A majority survives the loss of one replica only from this number on. */
+/** The lowest replication factor whose majority survives the loss of one replica. */
 const REPLICAS_MIN = 3
 
 const nameOf = ({ topic, partition }: Pick<NodeProblem, "topic" | "partition">): string => `${topic}-${partition}`
@@ -42,7 +43,7 @@ export async function status(parsed: Parsed): Promise<number> {
       JSON.stringify({ healthy, ...rest, open, partitions: partitions.length, leaderless, rejectingWrites, behind })
     )
   } else {
-    const lines = open.map(({ node, listener }) => `Node ${node} is open: whoever reaches ${listener} needs no login.`)
+    const lines = open.map(({ node, listener }) => `Node ${node} accepts unauthenticated clients on ${listener}.`)
     print([renderNodes(found), "", ...renderFindings(found), ...lines].join("\n"))
   }
   return found.healthy ? 0 : EXIT_FAILED
@@ -51,7 +52,7 @@ export async function status(parsed: Parsed): Promise<number> {
 function renderNodes({ clusterId, controller, nodes, problems }: ClusterHealth): string {
   const rows = nodes.map(({ node, host, port, alive, leads, replicas }) => {
     const kinds = new Set(problems.filter((one) => one.node === node && one.kind !== "down").map(({ kind }) => kind))
-    const presence = alive ? "alive" : kinds.size > 0 ? "fenced" : "gone"
+    const presence = alive ? "up" : kinds.size > 0 ? "fenced" : "down"
     const state = [presence, ...(node === controller ? ["controller"] : []), ...kinds].join(", ")
     return [`${node}`, `${host}:${port}`, state, `${leads}`, `${replicas}`]
   })
@@ -72,11 +73,11 @@ function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
     nodes.length < REPLICAS_MIN ? 0 : partitions.filter((one) => one.replicas.length < REPLICAS_MIN).length
   return [
     ...(controller < 0 ? [NO_CONTROLLER] : []),
-    `Topics: ${topics}, partitions: ${partitions.length}; ${leaderless.length} without a leader, ${behind.length} with replicas that are behind, ${rejecting.length} rejecting writes`,
+    `Topics: ${topics}, partitions: ${partitions.length}; ${leaderless.length} without a leader, ` + `${behind.length} under-replicated, ${rejecting.length} rejecting writes`,
     ...some(problems, describeProblem),
     ...some(rejecting, (partition) => `${nameOf(partition)}  ${rejectionOf(partition)}`),
-    ...some(behind, (partition) => `${nameOf(partition)}  behind: ${partition.behind.join(", ")}`),
-    ...some(moves ?? [], (move) => `${nameOf(move)}  ${changeOf(move)}; waits for ${awaitedBy(move, health)}`),
+    ...some(behind, (partition) => `${nameOf(partition)}  out of sync on ${nodeList(partition.behind)}`),
+    ...some(moves ?? [], (move) => `${nameOf(move)}  ${changeOf(move)}; waiting for ${awaitedBy(move, health)}`),
     ...(fragile === 0
       ? []
       : [
@@ -85,22 +86,22 @@ function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
     ...(unchecked.length === 0
       ? []
       : [
-          `The disks and replicas of nodes ${unchecked.join(", ")} were not checked: that needs the DescribeConfigs permission on the cluster.`
+          `The disks and replicas of ${nodeList(unchecked)} were not checked, because that needs the ` + "DescribeConfigs permission on the cluster."
         ])
   ]
 }
 
 const rejectionOf = ({ leader, replicas, inSync }: PartitionTrouble): string =>
   leader < 0
-    ? `no leader; replicas on ${replicas.join(", ")}`
+    ? `no leader; replicas on ${nodeList(replicas)}`
     : `rejects writes; leader ${leader}, in sync: ${inSync.join(", ")}`
 
 /** Both lists are empty while a failed replica is removed and not yet added again. */
 const changeOf = ({ adding, removing }: Move): string =>
   [
-    ...(adding.length === 0 ? [] : [`moves to ${adding.join(", ")}`]),
-    ...(removing.length === 0 ? [] : [`leaves ${removing.join(", ")}`])
-  ].join(", ") || "is being reassigned"
+    ...(adding.length === 0 ? [] : [`adding ${nodeList(adding)}`]),
+    ...(removing.length === 0 ? [] : [`removing ${nodeList(removing)}`])
+  ].join(", ") || "being reassigned"
 
 /** Problems that keep a node from taking part in a reassignment. */
 const holdsUp = (problem: NodeProblem, move: Move): boolean =>
@@ -127,10 +128,10 @@ function awaitedBy(move: Move, { controller, nodes, partitions, problems, troubl
   const behind = trouble.find(isMoved)?.behind ?? []
   const others = staying.flatMap(obstacleOn)
   const copying = move.adding.filter((node) => behind.includes(node) || !replicas.includes(node))
-  if (copying.length > 0) return [`the copy on node ${copying.join(", ")}`, ...others].join(", ")
+  if (copying.length > 0) return [`the copy on ${nodeList(copying)}`, ...others].join(", ")
   if (others.length > 0) return others.join(", ")
   const lagging = staying.filter((node) => behind.includes(node))
-  if (lagging.length > 0) return `node ${lagging.join(", ")} to catch up`
+  if (lagging.length > 0) return `${nodeList(lagging)} to catch up`
   return "the controller's next step (in a rolling upgrade, a removal waits for the last node)"
 }
 

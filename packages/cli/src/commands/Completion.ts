@@ -1,10 +1,10 @@
 /**
- * `completion`: scripts for shells, made from the description of the commands, so that they cannot fall behind it.
+ * `completion`: generates shell completion scripts from the command definitions, so that they stay up to date.
  */
 import { type Command, type Flag, HELP, type Parsed } from "../args/Command.ts"
 import { readChoice } from "../settings/Setting.ts"
 
-/** Every command with its words behind the program's name: `topic create`. */
+/** Yields every command with its full name, such as `topic create`. */
 function* commandsOf(command: Command, path: ReadonlyArray<string> = []): Generator<readonly [string, Command]> {
   yield [path.join(" "), command]
   for (const sub of command.subcommands ?? []) yield* commandsOf(sub, [...path, sub.name])

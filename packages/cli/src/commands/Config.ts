@@ -1,5 +1,5 @@
 /**
- * `config describe | alter` of topics, brokers and groups, against any Kafka-compatible cluster.
+ * `config describe | alter` for topics, brokers and groups of any Kafka-compatible cluster.
  */
 import * as ConfigAdmin from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
@@ -13,7 +13,7 @@ import { plainAmount } from "../settings/Quantity.ts"
 import { print, switched } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
-/** `ConfigSource` of Kafka. */
+/** Kafka's `ConfigSource` values. */
 const SOURCES: ReadonlyMap<number, string> = new Map([
   [1, "topic"],
   [2, "this broker"],
@@ -23,20 +23,20 @@ const SOURCES: ReadonlyMap<number, string> = new Map([
   [8, "group"]
 ])
 const DEFAULT_SOURCE = 5
-/** What counts as set on the resource itself. */
+/** The source of a config that is set on the resource itself. */
 const OWN_SOURCES: Readonly<Record<ConfigAdmin.ResourceKind, number>> = { topic: 1, broker: 2, group: 8 }
 const ALL_BROKERS = 3
 
-/** `topic orders`, `broker 1`, `broker` (all of them), `group billing`. */
+/** Parses `topic orders`, `broker 1`, `broker` (all brokers) or `group billing`. */
 function resourceOf(parsed: Parsed): ConfigAdmin.ConfigResource {
   const [kind = "", name = ""] = parsed.arguments
   const kinds = Object.keys(ConfigAdmin.RESOURCE_TYPES)
   if (!isKind(kind)) {
-    throw usage(`"${kind}" has no configs.${didYouMean(kind, kinds)} Write one of ${kinds.join(", ")} and its name.`)
+    throw usage(`The resource type must be one of ${kinds.join(", ")}, but is "${kind}".${didYouMean(kind, kinds)}`)
   }
   if (kind === "broker" ? name !== "" && !/^\d+$/.test(name) : name === "") {
-    const wanted = kind === "broker" ? "the id of a broker, or nothing for all brokers" : `the name of a ${kind}`
-    throw usage(`After "${kind}" comes ${wanted}.`)
+    const wanted = kind === "broker" ? "a broker ID, or by nothing for all brokers" : `a ${kind} name`
+    throw usage(`"${kind}" must be followed by ${wanted}.`)
   }
   return { kind, name }
 }
@@ -46,13 +46,18 @@ const isKind = (text: string): text is ConfigAdmin.ResourceKind => Object.hasOwn
 const ownSource = ({ kind, name }: ConfigAdmin.ConfigResource): number =>
   kind === "broker" && name === "" ? ALL_BROKERS : OWN_SOURCES[kind]
 
-/** A key that another one overrides (`log.retention.hours`) has the other one's source, without being set itself. */
+/**
+ * Whether the config is set on the resource. An overridden synonym (`log.retention.hours`) reports the overriding
+ * config's source without being set itself.
+ */
 const isSetHere = ({ name, configSource, synonyms }: ConfigAdmin.DescribedConfig, own: number): boolean =>
   configSource === own && (synonyms[0] === undefined || synonyms[0].name === name)
 
 const nameOf = ({ kind, name }: ConfigAdmin.ConfigResource): string => (name === "" ? "all brokers" : `${kind} ${name}`)
 
-/** "All brokers" hold only what was set for all of them: everything that counts is known by one broker. */
+/**
+ * The "all brokers" resource holds only the cluster-wide overrides, so the effective values are read from one broker.
+ */
 const whereAllCounts = (client: KafkaClient, resource: ConfigAdmin.ConfigResource) =>
   resource.kind === "broker" && resource.name === ""
     ? Effect.map(
@@ -83,7 +88,7 @@ export async function describe(parsed: Parsed): Promise<number> {
     return 0
   }
   if (configs.length === 0) {
-    print(`Nothing is set for ${nameOf(resource)}: --all shows what counts.`)
+    print(`No configs are set for ${nameOf(resource)}. Use --all to show the effective values.`)
     return 0
   }
   const rows = configs.map(({ name, value, isSensitive, configSource }) => [
@@ -101,7 +106,7 @@ function changesOf(parsed: Parsed, flag: "set" | "unset"): ReadonlyArray<ConfigA
   return texts.map((text) => {
     const equals = text.indexOf("=")
     if (equals <= 0)
-      throw usage(`--set is "${text}", but it is a name and a value with "=" between: retention.ms=1000.`)
+      throw usage(`--set must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
     const name = text.slice(0, equals).trim()
     return { _tag: "Set", name, value: plainAmount(name, text.slice(equals + 1).trim()) }
   })
@@ -110,7 +115,7 @@ function changesOf(parsed: Parsed, flag: "set" | "unset"): ReadonlyArray<ConfigA
 export async function alter(parsed: Parsed): Promise<number> {
   const resource = resourceOf(parsed)
   const changes = [...changesOf(parsed, "set"), ...changesOf(parsed, "unset")]
-  if (changes.length === 0) throw usage("Say what to change with --set NAME=VALUE or --unset NAME.")
+  if (changes.length === 0) throw usage("Specify a change with --set NAME=VALUE or --unset NAME.")
   await withClient(parsed, (client) => ConfigAdmin.alterConfigs(client, resource, changes))
   for (const change of changes) {
     print(

@@ -1,5 +1,6 @@
 /**
- * `config print`: with which settings a node would start here, and who gave each. It asks no broker and starts nothing.
+ * `config print`: shows the settings that a node would start with, and the source of each. It contacts no broker and
+ * starts nothing.
  */
 import { readFileSync } from "node:fs"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
@@ -28,7 +29,7 @@ export async function configPrint(parsed: Parsed): Promise<number> {
   for (const [name, definition] of BROKER_CONFIGS) {
     const set = values.broker.get(name)
     if (set === undefined && !switched(parsed, "all")) continue
-    // Given by a setting with a name of its own.
+    // A value without an origin was set through `--default-partitions`.
     const origin = origins.get(name) ?? (set === undefined ? "default" : from("default-partitions"))
     const value = set !== undefined && definition.type === "password" ? "(hidden)" : set
     lines.push({ name, value: value ?? definition.default ?? "", from: origin })

@@ -1,7 +1,8 @@
 /**
- * `consume`: the records of a topic on the standard output, to its end or for as long as it goes on; alone, or as a member of a
- * group that shares the partitions and remembers how far it came.
+ * `consume`: prints a topic's records to stdout, up to the current end or continuously. It reads on its own, or as a
+ * member of a consumer group that assigns partitions and stores offsets.
  */
+import { plural } from "../render/plural.ts"
 import { randomUUID } from "node:crypto"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
@@ -20,7 +21,7 @@ import { type OutputForm, writeRecords } from "./RecordOutput.ts"
 import { withClient } from "./WithClient.ts"
 
 const FETCH_BYTES = 4 * 1024 * 1024
-/** Of one look at a partition while others wait for theirs. */
+/** The longest that a fetch waits on one partition while the others wait for their turn. */
 const WAIT_MS = 100
 
 const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flags.get(name)?.[0]
@@ -39,19 +40,19 @@ export function startOf(text: string): StartAt {
   )
 }
 
-/** What is being read, and how much of it is still wanted. */
+/** The state of a `consume` run. */
 interface Reading {
   readonly client: KafkaClient
   readonly topic: string
   readonly form: OutputForm
-  /** Next offset of each partition that is read. */
+  /** The next offset of each partition that is being read. */
   readonly positions: Map<number, number>
-  /** Where each partition ends for a reader that does not follow. */
+  /** The end offset of each partition. Undefined with `--follow`. */
   readonly ends: ReadonlyMap<number, number> | undefined
   left: number
 }
 
-/** One look at one partition; true when something came. */
+/** Fetches from one partition and prints the records. Returns whether there were any. */
 const look = (
   reading: Reading,
   partition: number,
@@ -84,24 +85,24 @@ const look = (
         const { offset: at, timestamp } = reader
         records.push({ offset: at, timestamp, key: reader.key(), value: reader.value(), headers: reader.headers() })
       }
-      return reader.malformed ? clientError("protocol", `A batch does not parse: ${reader.problem}.`) : undefined
+      return reader.malformed ? clientError("protocol", `Cannot parse a record batch: ${reader.problem}.`) : undefined
     })
     if (typeof next !== "number") return yield* next
     const wanted = records.slice(0, reading.left)
     yield* Effect.tryPromise({ try: () => writeRecords(topic, partition, wanted, reading.form), catch: outputGone })
     reading.left -= wanted.length
-    // Behind what was written, not behind what was fetched: a group goes on from there.
+    // Advance past the printed records, not the fetched ones: a group resumes from this position.
     positions.set(partition, wanted.length < records.length ? wanted.at(-1)!.offset + 1 : next)
     return wanted.length > 0
   })
 
-/** `consume orders | head` ends in order. */
+/** Lets `consume orders | head` exit cleanly. */
 const outputGone = (): CliFailure => new CliFailure("", 0)
 
 const isAtEnd = ({ positions, ends }: Reading, partition: number): boolean =>
   ends !== undefined && positions.get(partition)! >= ends.get(partition)!
 
-/** One look at all partitions. Waits only where nothing came. */
+/** Fetches from each partition once. Long-polls only if no records arrived. */
 const round = (reading: Reading): Effect.Effect<boolean, ClientError | CliFailure> =>
   Effect.gen(function* () {
     let came = false
@@ -147,7 +148,7 @@ const inGroup = (reading: Reading, groupId: string, start: StartAt, follow: bool
               })
             )
           )
-          // What a member that was forgotten had is no longer its own.
+          // A member that was removed from the group no longer owns its partitions.
           for (const partition of positions.keys()) if (!assigned.has(partition)) positions.delete(partition)
           nextBeat = performance.now() + nextMs
           const fresh = [...assigned].filter((partition) => !positions.has(partition))
@@ -169,10 +170,11 @@ const inGroup = (reading: Reading, groupId: string, start: StartAt, follow: bool
       Effect.suspend(() => commit(positions.keys())),
       member.leave
     )
-    // Also after Ctrl-C: what was written out is committed, and the others need not wait for the session's end.
+    // After Ctrl-C, also commit the printed records and leave, so that other members need not wait for the session
+    // timeout.
     yield* Effect.onInterrupt(body, () =>
       Effect.catch(finish, (error) =>
-        Effect.sync(() => void process.stderr.write(`The group was not told where it is: ${error.message}\n`))
+        Effect.sync(() => void process.stderr.write(`Cannot commit the group's offsets: ${error.message}\n`))
       )
     )
     yield* finish
@@ -197,13 +199,13 @@ export async function consume(parsed: Parsed): Promise<number> {
   const only =
     partitionText === undefined ? undefined : readInt(partitionText, "--partition", 0, 2 ** 31 - 1, "a partition")
   if (only !== undefined && groupId !== undefined)
-    throw usage("--partition and --group exclude each other: a group gives its members their partitions.")
+    throw usage("--partition cannot be combined with --group, because the group assigns the partitions.")
   await withClient(parsed, (client) =>
     Effect.gen(function* () {
       const { partitions } = yield* Admin.findTopic(client, topic)
       const numbers = partitions.map(({ partitionIndex }) => partitionIndex)
       if (only !== undefined && !numbers.includes(only)) {
-        return yield* Effect.fail(usage(`Topic ${topic} has no partition ${only}: it has ${numbers.length}, from 0.`))
+        return yield* Effect.fail(usage(`Topic ${topic} has no partition ${only}: it has ${plural(numbers.length, "partition")}, numbered from 0.`))
       }
       const read = only === undefined ? numbers : [only]
       const ends = follow

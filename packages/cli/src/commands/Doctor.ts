@@ -1,8 +1,9 @@
 /**
- * `doctor`: goes the way of a client, step by step, and says at the first wrong one what to do about it.
+ * `doctor`: follows the steps that a client takes, and explains how to fix the ones that fail.
  *
- * It changes nothing unless it is asked to write, and then removes the topic that it made.
+ * It changes nothing unless `--write` is given, and then deletes the topic that it created.
  */
+import { plural } from "../render/plural.ts"
 import { readFileSync } from "node:fs"
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
@@ -34,7 +35,7 @@ const CLOCK_MS_MAX = 5_000
 const FILES_MIN = 4_096
 const ROOM_SHARE_MIN = 0.1
 
-/** Every address that clients are sent to must be one that they reach. */
+/** Checks that every advertised address is reachable. */
 const brokers = (client: KafkaClient, asked: ReadonlyArray<{ readonly host: string }>) =>
   Effect.gen(function* () {
     const metadata = yield* client.metadata([])
@@ -47,21 +48,21 @@ const brokers = (client: KafkaClient, asked: ReadonlyArray<{ readonly host: stri
       if (reached._tag === "Failure") {
         findings.push(
           problem(
-            `Clients are told to connect to broker ${nodeId} at ${host}:${port}, and nobody answers there from here (${reached.failure.message}) It is down, or has to be started with --advertised-addr and an address that its clients reach.`
+            `Broker ${nodeId} advertises ${host}:${port}, which is unreachable from here ` + `(${reached.failure.message}) Either the broker is down, or it needs an --advertised-addr that its ` + "clients can reach."
           )
         )
       } else if (outside) {
         findings.push(
           warning(
-            `Broker ${nodeId} tells clients to connect to ${host}:${port}, which is another machine for each of them: start it with --advertised-addr.`
+            `Broker ${nodeId} advertises the loopback address ${host}:${port}, which clients on other hosts ` + "cannot reach. Start it with --advertised-addr."
           )
         )
-      } else findings.push(ok(`Broker ${nodeId} answers at ${host}:${port}, where clients are sent.`))
+      } else findings.push(ok(`Broker ${nodeId} responds at its advertised address ${host}:${port}.`))
     }
     for (const { address, nodes } of sharedAddresses(metadata.brokers)) {
       findings.push(
         problem(
-          `Clients are told to connect to ${address} for each of the brokers ${nodes.join(", ")}: what is meant for one reaches another. Start each with an --advertised-addr of its own.`
+          `Brokers ${nodes.join(", ")} all advertise ${address}, so requests reach the wrong broker. Start ` + "each with its own --advertised-addr."
         )
       )
     }
@@ -92,10 +93,10 @@ const health = ({ controller, problems, trouble }: ClusterHealth): ReadonlyArray
       const leaderless = partitions.filter(({ leader }) => leader < 0).length
       const rejecting = partitions.filter(({ rejectsWrites }) => rejectsWrites).length
       if (leaderless > 0)
-        return problem(`Topic ${topic} has ${leaderless} partitions without a leader: its brokers are down.`)
+        return problem(`Topic ${topic} has ${plural(leaderless, "partition")} without a leader, because brokers are down.`)
       if (rejecting > 0)
-        return problem(`Topic ${topic} has ${rejecting} partitions that reject writes. "cluster status" lists them.`)
-      return warning(`Topic ${topic} has ${partitions.length} partitions with replicas that lag behind or are down.`)
+        return problem(`Topic ${topic} has ${plural(rejecting, "partition")} rejecting writes. "cluster status" has the details.`)
+      return warning(`Topic ${topic} has ${plural(partitions.length, "partition")} with replicas that are lagging or down.`)
     }
   )
 ]
@@ -110,36 +111,36 @@ const disks = (client: KafkaClient, nodes: ReadonlyArray<number>): Effect.Effect
     (answers) =>
       answers.flatMap(({ results }) =>
         results.flatMap(({ logDir, totalBytes, usableBytes }) => {
-          // Brokers of before 3.3 do not say.
+          // Kafka brokers before 3.3 do not report disk sizes.
           if (!(totalBytes > 0)) return []
           const free = `${gigabytes(usableBytes)} of ${gigabytes(totalBytes)} are free for ${logDir}`
           return usableBytes / totalBytes < ROOM_SHARE_MIN
-            ? [warning(`${free}: a full disk refuses writes. Shorten retention.ms of large topics, or give it more.`)]
+            ? [warning(`${free}. A broker with a full disk rejects writes. Lower retention.ms of large topics, or add ` + "disk space.")]
             : [ok(`${free}.`)]
         })
       )
   )
 
-/** Of this machine: the broker's own limit when it runs here. */
+/** Checks this host's open file limit, which also applies to a broker that runs here. */
 const limits = (): ReadonlyArray<Finding> => {
   let text: string
   try {
     text = readFileSync("/proc/self/limits", "utf8")
   } catch {
-    // Not a Linux: there is nothing to read, and nothing to say.
+    // Only Linux has this file. Other systems skip the check.
     return []
   }
   const files = Number(/^Max open files\s+(\d+)/m.exec(text)?.[1] ?? Number.POSITIVE_INFINITY)
   return files < FILES_MIN
     ? [
         warning(
-          `Processes here may open ${files} files, and a broker needs one for each connection and segment: raise it (ulimit -n).`
+          `The open file limit on this host is ${files}, and a broker needs one file per connection and ` + "segment. Raise the limit (ulimit -n)."
         )
       ]
     : []
 }
 
-/** A record there and back, and what the broker's clock says. */
+/** Writes a record, reads it back, and checks the broker's clock. */
 const roundTrip = (client: KafkaClient): Effect.Effect<ReadonlyArray<Finding>, ClientError> =>
   Effect.gen(function* () {
     const name = `chronik-doctor-${Date.now().toString(36)}`
@@ -151,7 +152,7 @@ const roundTrip = (client: KafkaClient): Effect.Effect<ReadonlyArray<Finding>, C
       const { baseOffset, logAppendTimeMs } = yield* producer.send(name, 0, [{ value: new Uint8Array([1]) }])
       const took = Date.now() - before
       const read = yield* readPartition(client, name, 0, baseOffset, baseOffset + 1)
-      if (read.length !== 1) return [problem("A record was acknowledged and cannot be read.")]
+      if (read.length !== 1) return [problem("A record was acknowledged but cannot be read.")]
       const skew = Math.round(logAppendTimeMs - before - took / 2)
       const written = ok(`A record was written in ${took} ms and read back.`)
       return Math.abs(skew) < CLOCK_MS_MAX
@@ -159,7 +160,7 @@ const roundTrip = (client: KafkaClient): Effect.Effect<ReadonlyArray<Finding>, C
         : [
             written,
             warning(
-              `The broker's clock is ${Math.abs(skew)} ms ${skew > 0 ? "ahead of" : "behind"} this one: retention and searches by time are off. Set both by NTP.`
+              `The broker's clock is ${Math.abs(skew)} ms ${skew > 0 ? "ahead of" : "behind"} this host's ` + "clock, which affects retention and timestamp lookups. Synchronize both with NTP."
             )
           ]
     })
@@ -171,13 +172,13 @@ export async function doctor(parsed: Parsed): Promise<number> {
   const flags = address === undefined ? parsed.flags : new Map([...parsed.flags, ["bootstrap-server", [address]]])
   const bootstrap = bootstrapOf({ ...parsed, flags })
   const asked = parseBootstrap(bootstrap)
-  if (asked === undefined) throw usage(`"${bootstrap}" is no address: write HOST:PORT.`)
+  if (asked === undefined) throw usage(`The address must be HOST:PORT, but is "${bootstrap}".`)
   const findings = await withClient({ ...parsed, flags }, (client) =>
     Effect.gen(function* () {
       yield* client.atAny(() => client.metadata([]))
       const { findings, answering } = yield* brokers(client, asked)
       return [
-        ok(`A broker answers at ${bootstrap}.`),
+        ok(`A broker responds at ${bootstrap}.`),
         ...findings,
         ...health(yield* clusterHealth(client)),
         ...(yield* disks(client, answering)),

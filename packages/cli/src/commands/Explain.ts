@@ -1,8 +1,8 @@
 /**
- * A failure of the operating system or of the server, as the sentence that the operator needs.
+ * Turns a startup error from the operating system or the server into a message for the operator.
  *
- * Total over what it knows: an error that is neither ours (tagged, with a sentence) nor a known code is a defect and comes
- * back undefined, so that it is shown with its stack.
+ * An error that is neither a tagged server error with a message nor a known error code is a bug. It gets no message, so
+ * that the caller shows its stack trace.
  */
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 
@@ -21,7 +21,7 @@ interface Facts {
   readonly port?: unknown
 }
 
-/** The error and its causes, outermost first; bounded, because a cause may point back. */
+/** Yields the error and its causes, outermost first. The depth is limited, because causes may form a cycle. */
 function* chain(error: unknown): Generator<Facts> {
   let at = error
   for (let depth = 0; depth < 8 && typeof at === "object" && at !== null; depth++) {
@@ -30,7 +30,7 @@ function* chain(error: unknown): Generator<Facts> {
   }
 }
 
-/** What the node wanted to listen on, and the flags that say so. */
+/** Returns the address that the node tried to listen on, and the flags that set it. */
 function listened(port: unknown, at: Place) {
   const { admin, host, kafkaPort, nodeId, peers } = at
   const peerPort = at.peerPort ?? peers?.find(({ node }) => node === nodeId)?.port
@@ -49,14 +49,14 @@ function listenSentence(code: string, at: ReturnType<typeof listened>): string |
   const { host, port, hostFlag, portFlag } = at
   switch (code) {
     case "EADDRINUSE":
-      return `Port ${port} on ${host} is in use by another process: stop that one, or choose another port with ${portFlag}.`
+      return `Port ${port} on ${host} is in use by another process. Stop that process, or choose another port with ` + `${portFlag}.`
     case "EADDRNOTAVAIL":
-      return `${host} is not an address of this machine: choose one that is with ${hostFlag} (0.0.0.0 is all of them).`
+      return `${host} is not an address of this host. Choose a local address with ${hostFlag} (0.0.0.0 means all ` + "interfaces)."
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return `The name ${host} given by ${hostFlag} cannot be resolved: give an IP address, or a name this machine knows.`
+      return `The name ${host} given by ${hostFlag} cannot be resolved. Use an IP address, or a name that this host ` + "can resolve."
     case "EACCES":
-      return `Listening on ${host}:${port} is not permitted: choose a port from 1024 on with ${portFlag}, or give this process the right to use it.`
+      return `Listening on ${host}:${port} is not permitted. Choose a port of 1024 or higher with ${portFlag}, or ` + "allow this process to bind the port."
     default:
       return undefined
   }
@@ -67,20 +67,20 @@ function diskSentence(code: string, at: Place, path: string): string | undefined
   switch (code) {
     case "EACCES":
     case "EPERM":
-      return `The data directory ${at.dataDir} cannot be written (${code} at ${where}): give this user the right to it, or choose another with --data-dir.`
+      return `The data directory ${at.dataDir} cannot be written (${code} at ${where}). Give this user write access, ` + "or choose another directory with --data-dir."
     case "EROFS":
-      return `The data directory ${at.dataDir} lies on a read-only file system: choose another with --data-dir.`
+      return `The data directory ${at.dataDir} is on a read-only file system. Choose another directory with --data-dir.`
     case "ENOTDIR":
     case "EEXIST":
-      return `The data directory ${at.dataDir} is not a directory: remove the file that has its name, or choose another with --data-dir.`
+      return `The data directory ${at.dataDir} is not a directory. Remove the file with that name, or choose another ` + "path with --data-dir."
     case "ENOENT":
-      return `${where} does not exist and cannot be made: check the path given by --data-dir.`
+      return `${where} does not exist and cannot be created. Check the path given by --data-dir.`
     case "ENOSPC":
     case "EDQUOT":
-      return `There is no space left for the data directory ${at.dataDir}: free some, or choose another disk with --data-dir.`
+      return `There is no space left for the data directory ${at.dataDir}. Free some space, or choose another disk ` + "with --data-dir."
     case "EMFILE":
     case "ENFILE":
-      return "Too many files are open: raise the limit of this process (ulimit -n) and start again."
+      return "Too many files are open. Raise the limit (ulimit -n) and start again."
     default:
       return undefined
   }
@@ -88,7 +88,7 @@ function diskSentence(code: string, at: Place, path: string): string | undefined
 
 const NETWORK_CALLS: ReadonlySet<unknown> = new Set(["listen", "bind", "getaddrinfo"])
 
-/** The sentence for a failed start, or undefined when the error is no expected one. */
+/** Returns the message for a failed start, or undefined if the error is unexpected. */
 export function explainStart(error: unknown, at: Place): string | undefined {
   let tagged: string | undefined
   for (const link of chain(error)) {
@@ -98,7 +98,7 @@ export function explainStart(error: unknown, at: Place): string | undefined {
       const sentence = network ? listenSentence(link.code, listened(link.port, at)) : diskSentence(link.code, at, path)
       if (sentence !== undefined) return tagged ?? sentence
     }
-    // A tagged error of the server is a sentence already; one without a message says nothing.
+    // A tagged server error already has a readable message, unless the message is empty or a single word.
     if (typeof link._tag === "string" && typeof link.message === "string" && link.message.includes(" ")) {
       tagged ??= link.message
     }

@@ -1,4 +1,4 @@
-/** Reading flags and printing, as the commands that talk to a cluster do it. */
+/** Helpers that commands use to read flags and print output. */
 import type { Parsed } from "../args/Command.ts"
 
 export const print = (text: string): void => {

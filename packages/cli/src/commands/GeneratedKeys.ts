@@ -1,8 +1,8 @@
 /**
- * The admin keys of a node that restricts its clients and was given no `--admin-key-file`.
+ * The admin tokens of a node that restricts its clients and was started without `--admin-key-file`.
  *
- * The stored key is `admin.key` in the data directory. It is made at the first start, for people and scripts. The process key is for
- * our own clients, which find it by themselves (`admin/LocalKey`).
+ * The stored token is `admin.key` in the data directory. It is created at the first start, for people and scripts. The
+ * process token is for chronik-effect's own clients, which find it automatically (`admin/LocalKey`).
  */
 import { randomBytes } from "node:crypto"
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs"
@@ -13,15 +13,15 @@ import { CHALLENGE_HEADER, isPrivateFolder, keyFileIn, keyFolders, proofOf } fro
 const KEY_FILE = "admin.key"
 
 export interface KeyFiles extends GeneratedKeys {
-  /** A file that holds a valid key, for the start report. */
+  /** Returns a file that holds a valid token, for the start report. */
   readonly file: () => string | undefined
-  /** Removes the files of the process key. */
+  /** Removes the files of the process token. */
   readonly remove: () => void
 }
 
 const newKey = (): string => randomBytes(32).toString("base64url")
 
-/** Undefined if the file is missing, unreadable or damaged: the key is then replaced. */
+/** Returns undefined if the file is missing, unreadable or damaged. The token is then replaced. */
 const keyAt = (path: string): string | undefined => {
   try {
     return /^[\x21-\x7e]{16,}$/.exec(readFileSync(path, "utf8").trim())?.[0]
@@ -30,7 +30,7 @@ const keyAt = (path: string): string | undefined => {
   }
 }
 
-/** Follows no link, and never shows a partial file. Returns the error message if it fails. */
+/** Writes a private file atomically, without following links. Returns the error message if it fails. */
 const writePrivate = (path: string, key: string, flush: boolean): string | undefined => {
   const temporary = `${path}.tmp`
   try {
@@ -73,7 +73,7 @@ export function generateKeys(dataDir: string | undefined, warn: (sentence: strin
       })
       if (published.length > 0) return
       warn(
-        `Commands will not find the admin key by themselves (${failures.join("; ")}). Pass --admin-key-file to them.`
+        `Commands will not find the admin token automatically (${failures.join("; ")}). Pass --admin-key-file ` + "to them."
       )
     },
     onServing: () => {
@@ -82,7 +82,7 @@ export function generateKeys(dataDir: string | undefined, warn: (sentence: strin
       const isIntact = found !== undefined && (statSync(storedFile).mode & 0o077) === 0
       const failure = isIntact ? undefined : writePrivate(storedFile, storedKey, true)
       isStored = failure === undefined
-      if (!isStored) warn(`Cannot write the admin key to ${storedFile} (${failure}). The next start tries again.`)
+      if (!isStored) warn(`Cannot write the admin token to ${storedFile} (${failure}). The next start tries again.`)
     },
     file: () => (isStored ? storedFile : published[0]),
     remove: () => {

@@ -1,7 +1,8 @@
 /**
- * `group list | describe | reset | delete`, against any Kafka-compatible cluster, for groups of both protocols.
+ * `group list | describe | reset | delete`, for classic and consumer protocol groups of any Kafka-compatible cluster.
  */
 
+import { plural } from "../render/plural.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as GroupAdmin from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import {
@@ -55,10 +56,10 @@ export async function describe(parsed: Parsed): Promise<number> {
     return 0
   }
   const { type, state, assignor, members } = group
-  const by = assignor === "" ? "" : `  assigned by ${assignor}`
-  print(`Group ${groupId}  ${type}  ${state}  ${members.length} ${members.length === 1 ? "member" : "members"}${by}`)
+  const by = assignor === "" ? "" : `  assignor ${assignor}`
+  print(`Group ${groupId}  ${type}  ${state}  ${plural(members.length, "member")}${by}`)
   if (positions.length === 0) {
-    print("It has committed nothing and no partition is assigned.")
+    print("The group has no committed offsets and no assigned partitions.")
     return 0
   }
   const rows = positions.map((position) => [
@@ -88,19 +89,22 @@ export async function describe(parsed: Parsed): Promise<number> {
   return 0
 }
 
-/** `orders` or `orders:0,2`. */
+/** Parses `orders` or `orders:0,2`. */
 function topicsOf(parsed: Parsed): ReadonlyArray<ResetScope> {
   return (parsed.flags.get("topic") ?? []).map((text) => {
     const [name = "", numbers] = text.split(":")
     const partitions = numbers === undefined ? [] : numbers.split(",").map(Number)
     if (name === "" || partitions.some((partition) => !Number.isInteger(partition) || partition < 0)) {
-      throw usage(`--topic is "${text}", but it is a topic, or a topic and partitions: orders or orders:0,2.`)
+      throw usage(`--topic must be a topic with optional partitions, such as orders or orders:0,2, but is "${text}".`)
     }
     return { name, partitions }
   })
 }
 
-/** The broker would say UNKNOWN_MEMBER_ID, which tells nobody what to do. */
+/**
+ * Fails if the group has members. The broker would respond with UNKNOWN_MEMBER_ID, which does not tell the user what to
+ * do.
+ */
 const refuseLiveGroup = (client: KafkaClient, groupId: string) =>
   Effect.gen(function* () {
     const group = yield* GroupAdmin.describeGroup(client, groupId).pipe(
@@ -115,7 +119,7 @@ const refuseLiveGroup = (client: KafkaClient, groupId: string) =>
     ]
     return yield* Effect.fail(
       new CliFailure(
-        `Group ${groupId} has ${members.length} ${members.length === 1 ? "member" : "members"}: ${who.slice(0, 5).join(", ")}. Offsets are reset while nobody reads: stop them first. One that was killed stays a member until its session ends.`
+        `Group ${groupId} has ${plural(members.length, "member")}: ${who.slice(0, 5).join(", ")}. Stop all ` + "consumers before you reset offsets. A killed consumer remains a member until its session times out."
       )
     )
   })
@@ -133,7 +137,7 @@ export async function reset(parsed: Parsed): Promise<number> {
     )
   )
   if (moves.length === 0) {
-    print(`Group ${groupId} has committed nothing: name the topics with --topic.`)
+    print(`Group ${groupId} has no committed offsets. Specify the topics with --topic.`)
     return 0
   }
   const right = "right" as const
@@ -148,7 +152,7 @@ export async function reset(parsed: Parsed): Promise<number> {
       moves.map(({ topic, partition, from, offset }) => [topic, String(partition), String(from ?? "-"), String(offset)])
     )
   )
-  print(execute ? `The offsets of group ${groupId} are set.` : "Nothing is changed yet: add --execute to do it.")
+  print(execute ? `The offsets of group ${groupId} have been reset.` : "Nothing has changed. Add --execute to reset the offsets.")
   return 0
 }
 

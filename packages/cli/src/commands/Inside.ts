@@ -1,4 +1,4 @@
-/** `fibers`, `metrics` and `events` of a node. */
+/** The `fibers`, `metrics` and `events` commands. */
 import type { ClusterEvent, FiberView, Metric } from "../admin/AdminApi.ts"
 import type { Parsed } from "../args/Command.ts"
 import { renderTable } from "../render/table.ts"
@@ -14,7 +14,7 @@ const FIBERS = [
   { title: "RESTARTS", align: "right" }
 ] as const
 
-const stateOf = ({ status, waitsFor }: FiberView): string => (waitsFor === null ? status : `waits for ${waitsFor}`)
+const stateOf = ({ status, waitsFor }: FiberView): string => (waitsFor === null ? status : `waiting for ${waitsFor}`)
 
 export const fibers = (parsed: Parsed): Promise<number> =>
   withAdmin(parsed, async ({ admin }) => {
@@ -30,9 +30,9 @@ export const fibers = (parsed: Parsed): Promise<number> =>
     ])
     print(renderTable(FIBERS, rows))
     for (const { name, lastFailure } of found.fibers) {
-      if (lastFailure !== null) print(`\n${name} died ${milliseconds(lastFailure.agoMs)} ago: ${lastFailure.cause}`)
+      if (lastFailure !== null) print(`\n${name} failed ${milliseconds(lastFailure.agoMs)} ago: ${lastFailure.cause}`)
     }
-    if (found.leftOut > 0) print(`and ${found.leftOut} more; --search and --limit show them`)
+    if (found.leftOut > 0) print(`and ${found.leftOut} more; use --search or --limit to see them`)
   })
 
 const labelled = (labels: Readonly<Record<string, string>>): string => {
@@ -44,7 +44,7 @@ const metricLines = ({ name, samples }: Metric): ReadonlyArray<string> =>
   samples.map(({ labels, value, sum }) =>
     sum === undefined
       ? `${name}${labelled(labels)}  ${value}`
-      : `${name}${labelled(labels)}  ${value} values, ${value === 0 ? 0 : (sum / value).toPrecision(3)} on average`
+      : `${name}${labelled(labels)}  count ${value}, mean ${value === 0 ? 0 : (sum / value).toPrecision(3)}`
   )
 
 export const metrics = (parsed: Parsed): Promise<number> =>

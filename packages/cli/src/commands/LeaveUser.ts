@@ -1,6 +1,6 @@
 /**
- * `user add --data-dir`: leaves a user for the broker to which the directory belongs. Whoever may write there may do everything with it
- * anyway; that is why nobody has to log in for it.
+ * `user add --data-dir`: writes a user's credentials into a data directory, where the broker picks them up. This needs
+ * no authentication, because write access to the directory already gives full control over the broker.
  */
 import { existsSync, mkdirSync, renameSync, statSync, watch, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
@@ -10,7 +10,7 @@ import { newSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/serv
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
 
-/** A broker that runs takes it at once. */
+/** How long to wait for the broker to pick up the file. A running broker does so immediately. */
 const TAKEN_MS = 1_000
 
 export async function leaveUser(
@@ -36,16 +36,17 @@ export async function leaveUser(
       return watching
     })
     return (await taken)
-      ? `${user} can log in.`
-      : `${user} can log in as soon as the broker of ${directory} runs with a listener that has logins.`
+      ? `User ${user} can now authenticate.`
+      : `User ${user} can authenticate once the broker that uses ${directory} runs with a SASL listener.`
   } catch (error) {
-    throw new CliFailure(`The user cannot be left in ${folder}: ${error instanceof Error ? error.message : error}.`)
+    throw new CliFailure(`Cannot write the user to ${folder}: ${error instanceof Error ? error.message : error}.`)
   }
 }
 
 /**
- * Root writes with the rights of the directory's owner. The broker can then read and remove the files, and a link in the directory
- * leads nowhere that its owner could not write anyway. `write` runs inside the directory, whose parents the owner may not be able to enter.
+ * Runs `write` as the directory's owner if the process is root. The broker can then read and remove the files, and a
+ * link in the directory cannot lead anywhere that the owner could not write anyway. `write` runs inside the directory,
+ * because the owner may not have access to its parents.
  */
 function asOwnerOf<A>(directory: string, write: (inside: string) => A): A {
   if (process.geteuid?.() !== 0 || !existsSync(directory)) return write(directory)

@@ -1,6 +1,8 @@
 /**
- * `produce`: lines, files or JSON as records of one topic, in order, each acknowledged before the command ends.
+ * `produce`: writes lines, files or JSON to one topic as records, in order. Every record is acknowledged before the
+ * command exits.
  */
+import { plural } from "../render/plural.ts"
 import { createReadStream, existsSync, statSync } from "node:fs"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
@@ -19,7 +21,7 @@ import type { Addressed } from "./RecordJson.ts"
 import { withClient } from "./WithClient.ts"
 
 const LINE_BYTES_MAX = 64 * 1024 * 1024
-/** Of a batch: below what brokers take by default, with room for records' headers. */
+/** The batch size limit: below the brokers' default maximum, with space for record overhead. */
 const BATCH_BYTES_MAX = 512 * 1024
 const STDIN = "-"
 
@@ -31,12 +33,12 @@ function formOf(parsed: Parsed): InputForm {
   const headers: Array<RecordHeader> = (parsed.flags.get("header") ?? []).map((pair) => {
     const equals = pair.indexOf("=")
     if (equals <= 0)
-      throw usage(`--header is "${pair}", but it is a name and a value with "=" between: --header source=shop.`)
+      throw usage(`--header must be NAME=VALUE, such as source=shop, but is "${pair}".`)
     return { key: pair.slice(0, equals), value: new TextEncoder().encode(pair.slice(equals + 1)) }
   })
   const keySeparator = bytesOf(textOf(parsed, "key-separator"))
   if (keySeparator?.length === 0)
-    throw usage('--key-separator is empty: give what stands between key and value, like ":".')
+    throw usage('--key-separator is empty. Give the text between key and value, such as ":".')
   const key = textOf(parsed, "key")
   return {
     json: switched(parsed, "json"),
@@ -53,10 +55,10 @@ interface Chunk {
   readonly end: string
 }
 
-/** The records of one source, a chunk at a time, so that a stream of any length needs little memory. */
+/** Yields the records of one source in chunks, so that input of any length needs little memory. */
 async function* chunksOf(path: string, whole: boolean, form: InputForm): AsyncGenerator<Chunk> {
   const stream: AsyncIterable<Uint8Array> = path === STDIN ? process.stdin : createReadStream(path)
-  const name = path === STDIN ? "the input" : path
+  const name = path === STDIN ? "standard input" : path
   const lines = new Lines(LINE_BYTES_MAX)
   const pieces: Array<Uint8Array> = []
   const read = (found: Iterable<Uint8Array>): Chunk => {
@@ -73,7 +75,7 @@ async function* chunksOf(path: string, whole: boolean, form: InputForm): AsyncGe
     }
   } catch (error) {
     if (error instanceof CliFailure) throw error
-    throw new CliFailure(`${name} cannot be read: ${error instanceof Error ? error.message : error}.`)
+    throw new CliFailure(`Cannot read ${name}: ${error instanceof Error ? error.message : error}.`)
   }
   yield whole ? { records: [recordOf(form.key, Buffer.concat(pieces), form)], end: name } : read(lines.end())
 }
@@ -93,7 +95,7 @@ async function checkFiles(paths: ReadonlyArray<string>, form: InputForm): Promis
 
 const isFile = (path: string): boolean => existsSync(path) && statSync(path).isFile()
 
-/** How far a run has come. */
+/** The progress of a run. */
 interface Progress {
   written: number
   /** The end of the last chunk that was acknowledged completely. */
@@ -102,11 +104,9 @@ interface Progress {
   inFlight: number
 }
 
-const counted = (count: number): string => `${count} ${count === 1 ? "record" : "records"}`
-
 const howFar = ({ written, upTo, inFlight }: Progress, topic: string): string =>
-  `${counted(written)} written to ${topic}${written === 0 ? "" : `, up to and including ${upTo}`}.` +
-  (inFlight === 0 ? "" : ` The next ${counted(inFlight)} may have been written, in part or in full.`)
+  `${plural(written, "record")} written to ${topic}${written === 0 ? "" : `, up to and including ${upTo}`}.` +
+  (inFlight === 0 ? "" : ` The next ${plural(inFlight, "record")} may have been written, in part or in full.`)
 
 interface Sending {
   readonly producer: Producer
@@ -115,7 +115,7 @@ interface Sending {
   readonly partition: number | undefined
 }
 
-/** Sends in batches of one partition each; a record without a key goes where the others of its chunk go. */
+/** Sends one batch per partition. The records of a chunk that have no key all go to the same random partition. */
 const send = (sending: Sending, records: ReadonlyArray<Addressed>): Effect.Effect<void, ClientError> =>
   Effect.suspend(() => {
     const byPartition = new Map<number, Array<Addressed>>()
@@ -160,7 +160,7 @@ function* batchesOf(records: ReadonlyArray<Addressed>): Generator<ReadonlyArray<
 const ACKS: Readonly<Record<string, Acks>> = { all: -1, "-1": -1, "1": 1, "0": 0 }
 const CODECS = { none: Codec.NONE, gzip: Codec.GZIP, snappy: Codec.SNAPPY, lz4: Codec.LZ4, zstd: Codec.ZSTD } as const
 
-/** The topic's partitions; the broker may make the topic, as it does for other producers. */
+/** Returns the topic's partition count. The broker may auto-create the topic, as it does for other producers. */
 const partitionsOf = (client: KafkaClient, topic: string): Effect.Effect<number, ClientError> =>
   client.atAny(() =>
     Effect.gen(function* () {
@@ -176,7 +176,7 @@ export async function produce(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
   const form = formOf(parsed)
   const acks = ACKS[textOf(parsed, "acks") ?? "all"]
-  if (acks === undefined) throw usage(`--acks is "${textOf(parsed, "acks")}", but it is one of all, 1, 0.`)
+  if (acks === undefined) throw usage(`--acks must be all, 1 or 0, but is "${textOf(parsed, "acks")}".`)
   const codec =
     CODECS[
       readChoice(
@@ -196,7 +196,7 @@ export async function produce(parsed: Parsed): Promise<number> {
     Effect.gen(function* () {
       const partitions = yield* partitionsOf(client, topic)
       if (partition !== undefined && partition >= partitions) {
-        return yield* Effect.fail(usage(`Topic ${topic} has no partition ${partition}: it has ${partitions}, from 0.`))
+        return yield* Effect.fail(usage(`Topic ${topic} has no partition ${partition}: it has ${plural(partitions, "partition")}, numbered from 0.`))
       }
       if (highest >= partitions) yield* requirePartition(client, topic, highest)
       const producer = yield* makeProducer(client, { acks, codec, idempotent: acks === -1 })
@@ -219,11 +219,11 @@ export async function produce(parsed: Parsed): Promise<number> {
     if (!(error instanceof CliFailure) || progress.written + progress.inFlight === 0) throw error
     throw new CliFailure(`${error.message}\n${howFar(progress, topic)}`, error.exitCode, { cause: error })
   })
-  if (!switched(parsed, "quiet")) process.stderr.write(`${counted(progress.written)} written to ${topic}.\n`)
+  if (!switched(parsed, "quiet")) process.stderr.write(`${plural(progress.written, "record")} written to ${topic}.\n`)
   return 0
 }
 
-/** Asks the broker again, because the topic may have grown since the command started. */
+/** Fetches the metadata again, because the topic may have gained partitions since the command started. */
 const requirePartition = (
   client: KafkaClient,
   topic: string,
@@ -234,7 +234,7 @@ const requirePartition = (
       ? Effect.void
       : Effect.fail(
           new CliFailure(
-            `The input names partition ${partition}, but topic ${topic} has only ${partitions}. Add partitions with "chronik-effect topic alter ${topic} --partitions ${partition + 1}".`
+            `The input names partition ${partition}, but topic ${topic} has only ` + `${plural(partitions, "partition")}. Add partitions with "chronik-effect topic alter ${topic} ` + `--partitions ${partition + 1}".`
           )
         )
   )

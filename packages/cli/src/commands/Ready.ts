@@ -1,5 +1,6 @@
 /**
- * `ready`: for scripts that start a broker in the background. Every other command that talks to a cluster waits in the same way.
+ * `ready`: waits for a broker, for scripts that start one in the background. Every other cluster command waits in the
+ * same way.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { brokerError } from "@chronik-effect/server/client/kafka/ClientError.ts"
@@ -14,10 +15,10 @@ export async function ready(parsed: Parsed): Promise<number> {
       Effect.filterOrFail(
         client.metadata([]),
         ({ controllerId }) => controllerId >= 0,
-        () => brokerError(ErrorCode.NOT_CONTROLLER, "Looking for a controller", "no broker that responds has one")
+        () => brokerError(ErrorCode.NOT_CONTROLLER, "Looking for a controller", "no responding broker has one")
       )
     )
   )
-  print(`A broker serves at ${bootstrapOf(parsed)}.`)
+  print(`A broker is ready at ${bootstrapOf(parsed)}.`)
   return 0
 }

@@ -1,16 +1,16 @@
 /**
- * `serve --ready-file`: a file that is there exactly while the broker serves, with its address. For scripts that can wait for a file
- * and for nothing else.
+ * `serve --ready-file`: a file with the broker's address that exists only while the broker is ready. It is for scripts
+ * that can only wait for a file.
  */
 import { renameSync, rmSync, writeFileSync } from "node:fs"
 import { CliFailure } from "../CliFailure.ts"
 
-/** Also before a start: what a process that was killed left behind would say that this one serves. */
+/** Removes the file. This also runs before startup, because a killed process may have left a stale file. */
 export const removeReadyFile = (path: string | undefined): void => {
   if (path !== undefined) rmSync(path, { force: true })
 }
 
-/** Whole or not there: a script may read it in the moment in which it appears. */
+/** Writes the file atomically, because a script may read it as soon as it appears. */
 export function writeReadyFile(path: string | undefined, bootstrap: string): void {
   if (path === undefined) return
   try {
@@ -18,7 +18,7 @@ export function writeReadyFile(path: string | undefined, bootstrap: string): voi
     renameSync(`${path}.tmp`, path)
   } catch (error) {
     throw new CliFailure(
-      `The file ${path} given by --ready-file cannot be written: ${error instanceof Error ? error.message : error}.`
+      `Cannot write the --ready-file ${path}: ${error instanceof Error ? error.message : error}.`
     )
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Lines and files as records. Bytes stay bytes: only the newline between two lines is taken away, and nothing is decoded unless
- * it is JSON.
+ * Turns lines and files into records. Bytes are preserved: only the newline between two lines is removed, and only JSON
+ * input is decoded.
  */
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import { usage } from "../CliFailure.ts"
@@ -8,11 +8,11 @@ import { type Addressed, recordOfJson } from "./RecordJson.ts"
 
 export interface InputForm {
   readonly json: boolean
-  /** Between key and value of a line. */
+  /** The bytes between the key and the value of a line. */
   readonly keySeparator: Uint8Array | undefined
   readonly key: Uint8Array | null
   readonly headers: ReadonlyArray<RecordHeader>
-  /** An empty value deletes its key. */
+  /** Whether an empty value becomes a tombstone. */
   readonly tombstones: boolean
 }
 
@@ -20,7 +20,7 @@ export interface InputForm {
 export const isSkipped = (line: Uint8Array, form: InputForm): boolean =>
   (form.json || form.keySeparator !== undefined) && (line.length === 0 || (line.length === 1 && line[0] === 0x0d))
 
-/** `place` names the line in a sentence. */
+/** Parses a line. `place` identifies the line in error messages. */
 export function recordOfLine(line: Uint8Array, form: InputForm, place: string): Addressed {
   if (form.json) {
     const record = recordOfJson(line, (reason) =>
@@ -31,7 +31,7 @@ export function recordOfLine(line: Uint8Array, form: InputForm, place: string): 
   if (form.keySeparator === undefined) return recordOf(form.key, line, form)
   const at = Buffer.from(line.buffer, line.byteOffset, line.length).indexOf(form.keySeparator)
   if (at < 0) {
-    throw usage(`${place} has no key: "${Buffer.from(form.keySeparator).toString()}" (--key-separator) is not in it.`)
+    throw usage(`${place} has no key: it does not contain the --key-separator "${Buffer.from(form.keySeparator).toString()}".`)
   }
   return recordOf(line.subarray(0, at), line.subarray(at + form.keySeparator.length), form)
 }
@@ -42,7 +42,7 @@ export const recordOf = (key: Uint8Array | null, value: Uint8Array, form: InputF
   headers: form.headers
 })
 
-/** Cuts chunks of a stream at newlines; what stands behind the last one comes with `end`. */
+/** Splits the chunks of a stream at newlines. `end` yields the text after the last newline. */
 export class Lines {
   #rest: Uint8Array = new Uint8Array(0)
   #count = 0
@@ -67,7 +67,7 @@ export class Lines {
     this.#rest = bytes.subarray(from)
     if (this.#rest.length > this.#bytesMax) {
       throw usage(
-        `Line ${this.#count + 1} is longer than ${this.#bytesMax} bytes: use --whole for a file that is one record.`
+        `Line ${this.#count + 1} is longer than ${this.#bytesMax} bytes. Use --whole to send a file as one record.`
       )
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Records on the standard output: values as they are, or a line of JSON each, in the form that `produce --json` reads.
+ * Writes records to stdout, as raw bytes or as the JSON lines that `produce --json` reads.
  */
 import { once } from "node:events"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
@@ -7,9 +7,9 @@ import { recordAsJson } from "./RecordJson.ts"
 
 export interface OutputForm {
   readonly json: boolean
-  /** In front of the value; undefined: no keys. */
+  /** The text between key and value. Undefined means that keys are not printed. */
   readonly keySeparator: string | undefined
-  /** Behind each record. */
+  /** The text after each record. */
   readonly delimiter: string
 }
 
@@ -19,7 +19,7 @@ const partsOf = (topic: string, partition: number, record: ReadRecord, form: Out
   return [...key, record.value ?? new Uint8Array(0), Buffer.from(form.delimiter)]
 }
 
-/** Resolves when the reader of the output has room again; a reader that has gone away rejects with EPIPE. */
+/** Writes records and waits for stdout to drain. Rejects with EPIPE if the reader has closed the pipe. */
 export async function writeRecords(
   topic: string,
   partition: number,

@@ -1,5 +1,5 @@
 /**
- * Where `group reset` moves a group: the flags that say so.
+ * Parses the flags that choose the target offsets of `group reset`.
  */
 import type { ResetTarget } from "@chronik-effect/server/client/kafka/GroupPositions.ts"
 import type { Parsed } from "../args/Command.ts"
@@ -7,13 +7,13 @@ import { usage } from "../CliFailure.ts"
 
 const FLAGS = ["to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime"] as const
 
-/** Exactly one of the flags must be there. */
+/** Requires exactly one of the flags. */
 export function resetTargetOf(parsed: Parsed): ResetTarget {
   const given = FLAGS.filter((name) => parsed.flags.has(name))
   const [name] = given
   if (name === undefined || given.length > 1) {
-    const problem = name === undefined ? "none is given" : `${given.map((one) => `--${one}`).join(" and ")} are given`
-    throw usage(`Say where to move the group with one of ${FLAGS.map((one) => `--${one}`).join(", ")}; ${problem}.`)
+    const problem = name === undefined ? "none was given" : `${given.map((one) => `--${one}`).join(" and ")} were given`
+    throw usage(`Specify exactly one of ${FLAGS.map((one) => `--${one}`).join(", ")}; ${problem}.`)
   }
   const text = parsed.flags.get(name)![0]!
   switch (name) {
@@ -28,7 +28,7 @@ export function resetTargetOf(parsed: Parsed): ResetTarget {
     case "to-datetime": {
       const timestampMs = Date.parse(text)
       if (Number.isNaN(timestampMs)) {
-        throw usage(`--to-datetime is "${text}", but it is a time in ISO form: 2026-11-27T20:00:00Z.`)
+        throw usage(`--to-datetime must be an ISO 8601 time, such as 2026-11-27T20:00:00Z, but is "${text}".`)
       }
       return { _tag: "Time", timestampMs }
     }
@@ -38,7 +38,7 @@ export function resetTargetOf(parsed: Parsed): ResetTarget {
 function wholeNumber(flag: string, text: string, min: number): number {
   const number = Number(text)
   if (text.trim() === "" || !Number.isSafeInteger(number) || number < min) {
-    throw usage(`--${flag} is "${text}", but it is a whole number${min === 0 ? " from 0" : ""}.`)
+    throw usage(`--${flag} must be a whole number${min === 0 ? ", 0 or more" : ""}, but is "${text}".`)
   }
   return number
 }

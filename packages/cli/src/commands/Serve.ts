@@ -1,8 +1,8 @@
 /**
- * `serve`: settings → server → banner → wait for the signal → clean stop.
+ * `serve`: resolves the settings, starts the server, prints the banner, waits for a signal and shuts down gracefully.
  *
- * The server is imported here and nowhere else in the command line. It deliberately decides nothing about the node: what is
- * recovered, listened on and supervised is the server's.
+ * This is the only command that imports the server. The server, not this module, decides what is recovered, listened on
+ * and supervised.
  */
 import { constants, readFileSync, statSync } from "node:fs"
 import { flushCompileCache } from "node:module"
@@ -23,14 +23,17 @@ import { generateKeys } from "./GeneratedKeys.ts"
 import { removeReadyFile, writeReadyFile } from "./ReadyFile.ts"
 import { watchStarter } from "./Starter.ts"
 
-/** A stop that takes longer has hung: the process ends anyway. */
+/** A shutdown that takes longer is considered hung, and the process exits anyway. */
 const STOP_LIMIT_MS = 10_000
 const EXIT_INTERRUPTED = 130
-/** A flight with large batches syncs a file for each partition: with Node's four threads they would wait for each other. */
+/**
+ * A group commit with large batches syncs one file per partition. With Node's default of four threads, the syncs would
+ * queue.
+ */
 const POOL_THREADS = 16
 
 export async function serve(parsed: Parsed): Promise<number> {
-  // Read when the pool is first used, which is later.
+  // libuv reads this variable when the pool is first used, which is later.
   process.env.UV_THREADPOOL_SIZE ||= String(POOL_THREADS)
   const { values, warnings } = settle({
     flags: parsed.flags,
@@ -62,7 +65,7 @@ export async function serve(parsed: Parsed): Promise<number> {
     admin: report.admin && { ...report.admin, keyFile: generated?.file() },
     version: VERSION
   })
-  // Now, not at the exit: a process that is killed would never leave its compiled code for the next start.
+  // Flush now rather than at exit, because a killed process would never save its compiled code for the next start.
   flushCompileCache()
   process.emit("chronik-effect:ready")
   try {
@@ -72,11 +75,11 @@ export async function serve(parsed: Parsed): Promise<number> {
   }
 }
 
-/** A directory made by an older release keeps its permissions. Its log holds records and SCRAM keys. */
+/** A directory created by an older release keeps its permissions. Its log holds records and SCRAM keys. */
 function warnIfReadable(dataDir: string, warn: (message: string) => void): void {
   const isOpen = (path: string) => (statSync(path).mode & constants.S_IXOTH) !== 0
   if (process.platform === "win32" || !isOpen(dataDir) || !isOpen(join(dataDir, "wal"))) return
-  warn(`Every user of this machine can read the records and credentials in ${dataDir}. Run: chmod o-rwx ${dataDir}`)
+  warn(`Every user of this host can read the records and credentials in ${dataDir}. Run: chmod o-rwx ${dataDir}`)
 }
 
 const tell = (config: NodeConfigValues, event: ProcessEvent): void => {
@@ -84,20 +87,21 @@ const tell = (config: NodeConfigValues, event: ProcessEvent): void => {
 }
 
 interface Signals {
-  /** Who is told of SIGINT and SIGTERM. */
+  /** The current handler for SIGINT and SIGTERM. */
   onStop: (signal: NodeJS.Signals) => void
 }
 
 /**
- * From the beginning of the start: as the first process of a container this one gets only the signals that it asks for.
+ * Installs signal handlers before startup: as the first process of a container, the broker receives only the signals
+ * that it handles.
  *
- * A terminal that goes away is no reason to stop. Node undoes what `nohup` has asked for, and whoever wants a stop sends
- * SIGTERM. What is written afterwards reaches nobody, which must not end the broker either.
+ * A closed terminal (SIGHUP) does not stop the broker, because Node undoes the effect of `nohup`; use SIGTERM to stop
+ * it. Output after that point is lost, and the write errors must not stop the broker either.
  */
 function listenToSignals(config: NodeConfigValues): Signals {
   const signals: Signals = {
     onStop: (signal) => {
-      tell(config, { message: "stopped", level: "INFO", sentence: `${signal}: stopped before it served.` })
+      tell(config, { message: "stopped", level: "INFO", sentence: `${signal}: stopped during startup.` })
       process.exit(EXIT_INTERRUPTED)
     }
   }
@@ -107,7 +111,7 @@ function listenToSignals(config: NodeConfigValues): Signals {
   const forgetStarter = watchStarter(() => signals.onStop("SIGTERM"))
   process.on("SIGHUP", () => {
     forgetStarter()
-    const sentence = `SIGHUP: the broker goes on; SIGTERM to process ${process.pid} stops it.`
+    const sentence = `SIGHUP: the broker keeps running. Send SIGTERM to process ${process.pid} to stop it.`
     tell(config, { message: "hangup", level: "INFO", sentence })
   })
   return signals
@@ -136,7 +140,7 @@ function announce(config: NodeConfigValues, report: StartReport): void {
   )
 }
 
-/** Resolves with the exit code when a signal or the node's own failure has ended it. */
+/** Resolves with the exit code after a signal or a failure has stopped the node. */
 function untilStopped(config: NodeConfigValues, node: RunningNode, signals: Signals): Promise<number> {
   return new Promise((settled) => {
     let stopping = false
@@ -144,30 +148,30 @@ function untilStopped(config: NodeConfigValues, node: RunningNode, signals: Sign
     const stop = (code: number) => {
       stopping = true
       const watchdog = setTimeout(() => {
-        failed(`The node did not stop within ${STOP_LIMIT_MS / 1_000} s and is ended now.`)
+        failed(`The node did not stop within ${STOP_LIMIT_MS / 1_000} s. Exiting now.`)
         process.exit(EXIT_FAILED)
       }, STOP_LIMIT_MS)
       watchdog.unref()
       node.close().then(
         () => {
-          // For whoever reads a log later; a person sees that the prompt is back.
+          // Only structured logs need this line. In a terminal, the user sees the prompt return.
           if (config.logFormat !== "pretty") tell(config, { message: "stopped", level: "INFO", sentence: "Stopped." })
           settled(code)
         },
         (error: unknown) => {
-          failed(`The node did not stop in order: ${error instanceof Error ? error.message : error}`)
+          failed(`The node did not stop gracefully: ${error instanceof Error ? error.message : error}`)
           settled(EXIT_FAILED)
         }
       )
     }
     signals.onStop = (signal) => {
       if (stopping) process.exit(EXIT_INTERRUPTED)
-      const sentence = `${signal}: stopping; once more to stop at once.`
+      const sentence = `${signal}: stopping gracefully. Send the signal again to exit immediately.`
       tell(config, { message: "stopping", level: "INFO", sentence, fields: { signal } })
       stop(0)
     }
     node.failed.then((reason) => {
-      // A stop in order may end what watches for failures, too.
+      // A graceful shutdown may also end the failure watcher.
       if (stopping) return
       failed(`The node has to stop: ${reason}`)
       stop(EXIT_FAILED)

@@ -1,15 +1,19 @@
 /**
- * Who started this process by `npx` or `npm start`, and whether he is still there.
+ * Detects when the `npx` or `npm start` that launched this process has exited.
  *
- * npm runs a command through a shell and passes a signal on to that shell only, which dies of it and leaves the command behind. A
- * script that ends its `npx` would leave a broker on the port. So this process looks whether its starters still live: a
- * system tells nobody of the death of his parent. Outside of npm nothing is watched: there, being left alone is what `&` means.
+ * npm runs a command through a shell and forwards signals only to that shell, which exits and orphans the command. A
+ * script that kills its `npx` would leave a broker on the port. The operating system does not notify a process when its
+ * parent exits, so this module polls. Outside of npm nothing is watched, because a process started with `&` is expected
+ * to outlive its parent.
  */
 import { readFileSync } from "node:fs"
 
 const LOOK_EVERY_MS = 500
 
-/** Calls `gone` once. The answer ends the watch, as a terminal that goes away must: it takes the starters with it. */
+/**
+ * Calls `gone` once when npm or its shell exits. Returns a function that stops the watch, for when the terminal closes
+ * and takes both with it.
+ */
 export function watchStarter(gone: () => void): () => void {
   if (process.env.npm_lifecycle_event === undefined) return () => {}
   const shell = process.ppid
@@ -23,7 +27,7 @@ export function watchStarter(gone: () => void): () => void {
   return () => clearInterval(timer)
 }
 
-/** Undefined where there is no /proc: then only the shell is watched. */
+/** Returns undefined if there is no /proc. Only the shell is watched then. */
 function parentOf(pid: number): string | undefined {
   try {
     return readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ")[1]

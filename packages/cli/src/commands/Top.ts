@@ -1,4 +1,4 @@
-/** `top`: what a node does, look by look. In a terminal each look takes the place of the last one. */
+/** `top`: shows a node's load at intervals. In a terminal, each refresh replaces the previous one. */
 import { setTimeout as pause } from "node:timers/promises"
 import { type ApiLoad, type Load, loadBetween } from "@chronik-effect/core/admin/Load.ts"
 import type { Parsed } from "../args/Command.ts"
@@ -14,9 +14,9 @@ const CLEAR = "\u001b[H\u001b[J"
 
 const APIS = [
   { title: "API" },
-  { title: "PER SECOND", align: "right" },
-  { title: "HALF WITHIN", align: "right" },
-  { title: "99 % WITHIN", align: "right" }
+  { title: "REQUESTS/S", align: "right" },
+  { title: "p50", align: "right" },
+  { title: "p99", align: "right" }
 ] as const
 
 const amount = (value: number): string => {
@@ -35,9 +35,9 @@ const apiRow = ({ api, perSecond, p50Ms, p99Ms }: ApiLoad): ReadonlyArray<string
 export const renderLoad = (load: Load): string =>
   [
     `in ${amount(load.recordsInPerSecond)} records/s, ${amount(load.bytesInPerSecond)}B/s   out ${amount(load.bytesOutPerSecond)}B/s   errors ${amount(load.errorsPerSecond)}/s`,
-    `partitions ${load.partitionsLed} led, ${load.underReplicated} lack replicas, ${load.offline} offline   followers behind by ${amount(load.replicaLagRecords)} records`,
-    `disk ${amount(load.syncsPerSecond)} syncs/s, half within ${milliseconds(load.syncP50Ms)}, 99 % within ${milliseconds(load.syncP99Ms)}`,
-    `event loop 99 % within ${milliseconds(load.loopDelayP99Ms)}   processor ${(load.cpuShare * 100).toFixed(0)} %   memory ${amount(load.memoryBytes)}B   connections ${load.connections}`,
+    `partitions ${load.partitionsLed} led, ${load.underReplicated} under-replicated, ${load.offline} offline   ` + `replica lag ${amount(load.replicaLagRecords)} records`,
+    `disk ${amount(load.syncsPerSecond)} syncs/s, p50 ${milliseconds(load.syncP50Ms)}, p99 ` + `${milliseconds(load.syncP99Ms)}`,
+    `event loop delay p99 ${milliseconds(load.loopDelayP99Ms)}   CPU ${(load.cpuShare * 100).toFixed(0)}%   ` + `memory ${amount(load.memoryBytes)}B   connections ${load.connections}`,
     ...(load.apis.length === 0 ? [] : ["", renderTable(APIS, load.apis.slice(0, APIS_MAX).map(apiRow))]),
     ...(load.lags.length === 0
       ? []

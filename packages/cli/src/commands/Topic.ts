@@ -1,6 +1,7 @@
 /**
- * `topic create | list | describe | alter | delete`, against any Kafka-compatible cluster.
+ * `topic create | list | describe | alter | delete`, for any Kafka-compatible cluster.
  */
+import { plural } from "../render/plural.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
@@ -25,7 +26,7 @@ export function pairs(parsed: Parsed, name: string): ReadonlyMap<string, string>
   for (const text of parsed.flags.get(name) ?? []) {
     const equals = text.indexOf("=")
     if (equals <= 0)
-      throw usage(`--${name} is "${text}", but it is a name and a value with "=" between: retention.ms=1000.`)
+      throw usage(`--${name} must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
     const config = text.slice(0, equals).trim()
     found.set(config, plainAmount(config, text.slice(equals + 1).trim()))
   }
@@ -36,7 +37,7 @@ export async function create(parsed: Parsed): Promise<number> {
   const name = parsed.arguments[0]!
   const topic: Admin.NewTopic = {
     name,
-    partitions: optionalInt(parsed, "partitions", 100_000, "a count of partitions"),
+    partitions: optionalInt(parsed, "partitions", 100_000, "a partition count"),
     replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
     configs: pairs(parsed, "config")
   }
@@ -49,14 +50,14 @@ export async function create(parsed: Parsed): Promise<number> {
       )
     )
   )
-  print(made === undefined ? `Topic ${name} exists already.` : `Topic ${name} created${sizeOf(made)}.`)
+  print(made === undefined ? `Topic ${name} already exists.` : `Topic ${name} created${sizeOf(made)}.`)
   return 0
 }
 
 const sizeOf = (made: Admin.CreatedTopic): string =>
   made.partitions < 0
     ? ""
-    : ` with ${made.partitions} ${made.partitions === 1 ? "partition" : "partitions"} and replication factor ${made.replicationFactor}`
+    : ` with ${plural(made.partitions, "partition")} and replication factor ${made.replicationFactor}`
 
 export async function list(parsed: Parsed): Promise<number> {
   const all = await withClient(parsed, Admin.listTopics)
@@ -162,19 +163,19 @@ export async function remove(parsed: Parsed): Promise<number> {
       )
     )
   )
-  print(deleted ? `Topic ${name} deleted.` : `There is no topic ${name}.`)
+  print(deleted ? `Topic ${name} deleted.` : `Topic ${name} does not exist.`)
   return 0
 }
 
-/** More partitions, other configs, or both. */
+/** Adds partitions, changes configs, or both. */
 export async function alter(parsed: Parsed): Promise<number> {
   const name = parsed.arguments[0]!
-  const partitions = optionalInt(parsed, "partitions", 100_000, "a count of partitions")
+  const partitions = optionalInt(parsed, "partitions", 100_000, "a partition count")
   const sets = [...pairs(parsed, "config")].map(([config, value]) => ({ _tag: "Set", name: config, value }) as const)
   const unsets = (parsed.flags.get("unset") ?? []).map((config) => ({ _tag: "Unset", name: config.trim() }) as const)
   const changes = [...sets, ...unsets]
   if (partitions === undefined && changes.length === 0) {
-    throw usage("Say what to change with --partitions N, --config NAME=VALUE or --unset NAME.")
+    throw usage("Specify a change with --partitions N, --config NAME=VALUE or --unset NAME.")
   }
   await withClient(parsed, (client) =>
     Effect.gen(function* () {
@@ -183,10 +184,10 @@ export async function alter(parsed: Parsed): Promise<number> {
     })
   )
   const changed = [
-    ...(partitions === undefined ? [] : [`${partitions} partitions`]),
+    ...(partitions === undefined ? [] : [plural(partitions, "partition")]),
     ...sets.map(({ name: config, value }) => `${config} = ${value}`),
-    ...unsets.map(({ name: config }) => `${config} as the broker says`)
+    ...unsets.map(({ name: config }) => `the default ${config}`)
   ]
-  print(`Topic ${name} has ${changed.join(", ")}.`)
+  print(`Topic ${name} now has ${changed.join(", ")}.`)
   return 0
 }

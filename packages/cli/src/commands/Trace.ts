@@ -1,4 +1,4 @@
-/** `trace`: requests as waterfalls, of all nodes of the cluster that can be reached. */
+/** `trace`: prints request traces as waterfalls, from all reachable nodes of the cluster. */
 import { tookMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import type { AdminApi, Trace, TracesAsked } from "../admin/AdminApi.ts"
 import type { Parsed } from "../args/Command.ts"
@@ -11,7 +11,7 @@ import { type AdminTarget, countOf, timeOf, withAdmin } from "./WithAdmin.ts"
 const ORDERS = ["slowest", "last", "failed"] as const
 type Order = NonNullable<TracesAsked["order"]>
 
-/** The one that is asked, and all others that can be reached; who cannot is named once. */
+/** Returns a client for the given node and for every other reachable node. Prints one warning per unreachable node. */
 const everyNode = async ({ admin, at }: AdminTarget, alone: boolean): Promise<ReadonlyArray<AdminApi>> => {
   if (alone) return [admin]
   const { node: own, nodes } = await admin.status()
@@ -21,7 +21,7 @@ const everyNode = async ({ admin, at }: AdminTarget, alone: boolean): Promise<Re
       const other = at(address!)
       const { node: found } = await other.status().catch(() => ({ node: -1 }))
       if (found === node) return [other]
-      process.stderr.write(`Node ${node} cannot be asked at ${address}: its requests are not among these.\n`)
+      process.stderr.write(`Cannot reach node ${node} at ${address}, so its requests are not shown.\n`)
       return []
     })
   )
@@ -31,7 +31,7 @@ const everyNode = async ({ admin, at }: AdminTarget, alone: boolean): Promise<Re
 export async function trace(parsed: Parsed): Promise<number> {
   const orders = ORDERS.filter((order) => switched(parsed, order))
   const follow = switched(parsed, "follow")
-  if (orders.length + (follow ? 1 : 0) > 1) throw usage("--slowest, --last, --failed and --follow exclude each other.")
+  if (orders.length + (follow ? 1 : 0) > 1) throw usage("Use only one of --slowest, --last, --failed and --follow.")
   const order: Order = orders[0] ?? "slowest"
   const limit = countOf(parsed.arguments[0], "The count") ?? (order === "last" ? 1 : 10)
   const filter = { api: parsed.flags.get("api")?.[0], topic: parsed.flags.get("topic")?.[0] }
@@ -51,6 +51,6 @@ export async function trace(parsed: Parsed): Promise<number> {
     const found = (await Promise.all(nodes.map((admin) => admin.traces(asked)))).flat()
     found.sort(order === "slowest" ? (a, b) => tookMs(b) - tookMs(a) : (a, b) => b.atMs - a.atMs)
     for (const one of found.slice(0, limit)) show(one)
-    if (found.length === 0 && !switched(parsed, "json")) print("There was no such request.")
+    if (found.length === 0 && !switched(parsed, "json")) print("No requests match.")
   })
 }

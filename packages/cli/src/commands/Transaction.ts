@@ -1,9 +1,11 @@
 /**
- * `transaction list | describe | find-hanging | abort`, against any Kafka-compatible cluster.
+ * `transaction list | describe | find-hanging | abort`, for any Kafka-compatible cluster.
  *
- * A transaction hangs in a partition when its coordinator does not know that it is there: readers of committed records wait for it for ever.
- * Brokers that check this at the first batch (all of ours) have none; those of older clusters may.
+ * A transaction hangs in a partition if its coordinator does not know about that partition. read_committed consumers
+ * then wait for it forever. Brokers that verify the partition at the first batch, as chronik-effect does, have no
+ * hanging transactions; older Kafka clusters may.
  */
+import { plural } from "../render/plural.ts"
 import * as TransactionAdmin from "@chronik-effect/server/client/kafka/TransactionAdmin.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
@@ -19,7 +21,7 @@ const RIGHT = "right" as const
 export async function list(parsed: Parsed): Promise<number> {
   const found = await withClient(parsed, (client) => TransactionAdmin.listTransactions(client))
   if (switched(parsed, "json")) print(JSON.stringify(found))
-  else if (found.length === 0) print("There are no transactional ids.")
+  else if (found.length === 0) print("There are no transactional IDs.")
   else {
     const rows = found.map((one) => [one.transactionalId, one.transactionState, String(one.producerId)])
     print(renderTable([{ title: "TRANSACTIONAL ID" }, { title: "STATE" }, { title: "PRODUCER", align: RIGHT }], rows))
@@ -35,8 +37,8 @@ export async function describe(parsed: Parsed): Promise<number> {
     return 0
   }
   const { transactionState, producerId, producerEpoch, transactionStartTimeMs: since, transactionTimeoutMs } = found
-  print(`Transactional id ${id}  ${transactionState}  producer ${producerId}, epoch ${producerEpoch}`)
-  if (since > 0) print(`Since ${new Date(since).toISOString()}, aborted after ${transactionTimeoutMs / 1_000} s`)
+  print(`Transactional ID ${id}  ${transactionState}  producer ${producerId}, epoch ${producerEpoch}`)
+  if (since > 0) print(`Started at ${new Date(since).toISOString()}, timeout ${transactionTimeoutMs / 1_000} s`)
   const rows = found.topics.map(({ topic, partitions }) => [topic, partitions.join(" ")])
   if (rows.length > 0) print(renderTable([{ title: "TOPIC" }, { title: "PARTITIONS" }], rows))
   return 0
@@ -52,9 +54,9 @@ export async function findHanging(parsed: Parsed): Promise<number> {
   )
   const hanging = await withClient(parsed, (client) => TransactionAdmin.findHanging(client, minutes * MINUTE_MS))
   if (switched(parsed, "json")) print(JSON.stringify(hanging))
-  else if (hanging.length === 0) print(`No transaction has been hanging for ${minutes} minutes.`)
+  else if (hanging.length === 0) print(`No transaction has been hanging for ${plural(minutes, "minute")} or longer.`)
   else {
-    print("Readers of committed records wait for these. To end one:")
+    print("These hanging transactions block read_committed consumers. To abort them, run:")
     for (const { topic, partition, producer } of hanging) {
       print(`  chronik-effect transaction abort ${topic} ${partition} ${producer.currentTxnStartOffset}`)
     }
@@ -64,22 +66,22 @@ export async function findHanging(parsed: Parsed): Promise<number> {
 
 export async function abort(parsed: Parsed): Promise<number> {
   const [topic, ...numbers] = parsed.arguments as [string, string, string]
-  const partition = readInt(numbers[0], "the partition", 0, 0x7fff_ffff, "its number")
-  const offset = readInt(numbers[1], "the offset", 0, Number.MAX_SAFE_INTEGER, "where the transaction begins")
+  const partition = readInt(numbers[0], "The partition", 0, 0x7fff_ffff, "a partition number")
+  const offset = readInt(numbers[1], "The offset", 0, Number.MAX_SAFE_INTEGER, "an offset")
   await withClient(parsed, (client) =>
     Effect.gen(function* () {
       const open = yield* TransactionAdmin.openTransactions(client, topic, partition)
       const found = open.find(({ producer }) => producer.currentTxnStartOffset === offset)
       if (found === undefined) {
         const others = open.map(({ producer }) => producer.currentTxnStartOffset)
-        const known = others.length === 0 ? "It has no open transaction." : `Open ones begin at ${others.join(", ")}.`
+        const known = others.length === 0 ? "The partition has no open transactions." : `Open transactions start at: ${others.join(", ")}.`
         return yield* Effect.fail(
-          new CliFailure(`No open transaction begins at offset ${offset} of ${topic}-${partition}. ${known}`)
+          new CliFailure(`No open transaction starts at offset ${offset} of ${topic}-${partition}. ${known}`)
         )
       }
       yield* TransactionAdmin.abortTransaction(client, found)
     })
   )
-  print(`The transaction at offset ${offset} of ${topic}-${partition} is aborted there.`)
+  print(`Aborted the transaction at offset ${offset} of ${topic}-${partition}.`)
   return 0
 }

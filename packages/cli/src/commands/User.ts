@@ -1,4 +1,7 @@
-/** `user add | passwd | list | remove`, against any Kafka-compatible cluster, or by the data directory of a broker of ours. */
+/**
+ * `user add | passwd | list | remove`, for any Kafka-compatible cluster, or through the data directory of a
+ * chronik-effect broker.
+ */
 import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN } from "@chronik-effect/core/security/Credentials.ts"
 import * as UserAdmin from "@chronik-effect/server/client/kafka/UserAdmin.ts"
 import type { Parsed } from "../args/Command.ts"
@@ -21,9 +24,9 @@ const nameOf = (parsed: Parsed): string => {
 async function newPassword(parsed: Parsed, name: string): Promise<string> {
   const file = parsed.flags.get("new-password-file")?.[0]
   if (file !== undefined) return passwordIn(file)
-  const instead = "give the file that holds it with --new-password-file."
-  const password = await askPassword(`New password of ${name}`, instead)
-  if ((await askPassword("Once more", instead)) !== password) throw usage("The two passwords differ.")
+  const instead = "Use --new-password-file."
+  const password = await askPassword(`New password for ${name}`, instead)
+  if ((await askPassword("Repeat the password", instead)) !== password) throw usage("The passwords do not match.")
   return password
 }
 
@@ -47,18 +50,18 @@ async function set(parsed: Parsed, exists: boolean): Promise<number> {
     print(await leaveUser(directory, name, await newPassword(parsed, name), iterations))
     return 0
   }
-  // Whoever adds a user that is there would change somebody's password, and the other way round.
+  // Without this check, `add` would overwrite an existing user's password, and `passwd` would create a user.
   const known = await withClient(parsed, UserAdmin.listUsers)
   if (known.some((user) => user.name === name) !== exists) {
     throw new CliFailure(
       exists
-        ? `There is no user ${name}: add him with "chronik-effect user add ${name}".`
-        : `There is a user ${name} already: "chronik-effect user passwd ${name}" gives him another password.`
+        ? `User ${name} does not exist. Add the user with "chronik-effect user add ${name}".`
+        : `User ${name} already exists. Change the password with "chronik-effect user passwd ${name}".`
     )
   }
   const password = await newPassword(parsed, name)
   await withClient(parsed, (client) => UserAdmin.setPassword(client, name, password, iterations))
-  print(exists ? `${name} has another password.` : `${name} can log in.`)
+  print(exists ? `Changed the password of user ${name}.` : `User ${name} can now authenticate.`)
   return 0
 }
 
@@ -68,7 +71,7 @@ export async function list(parsed: Parsed): Promise<number> {
   else if (users.length === 0) print("There are no users.")
   else {
     const rows = users.map(({ name, credentials }) => [name, credentials.map(({ mechanism }) => mechanism).join(", ")])
-    print(renderTable([{ title: "USER" }, { title: "LOGS IN BY" }], rows))
+    print(renderTable([{ title: "USER" }, { title: "MECHANISMS" }], rows))
   }
   return 0
 }
@@ -76,6 +79,6 @@ export async function list(parsed: Parsed): Promise<number> {
 export async function remove(parsed: Parsed): Promise<number> {
   const name = nameOf(parsed)
   await withClient(parsed, (client) => UserAdmin.removeNamed(client, name))
-  print(`${name} is removed.`)
+  print(`User ${name} removed.`)
   return 0
 }

@@ -1,5 +1,5 @@
 /**
- * Runs a command with the admin port of a node, and turns what it refuses into sentences for the terminal.
+ * Runs a command with an admin client, and turns the client's errors into messages for the terminal.
  */
 import { readFileSync } from "node:fs"
 import type { AdminApi, AdminError } from "../admin/AdminApi.ts"
@@ -13,12 +13,12 @@ import { readText } from "./ClientAccess.ts"
 export interface AdminTarget {
   readonly admin: AdminApi
   readonly address: string
-  /** Another node of the same cluster, with the same key. */
+  /** Returns a client for another node of the same cluster, with the same token. */
   readonly at: (address: string) => AdminApi
 }
 
 const textOf = (parsed: Parsed, flag: string, variable: string): string | undefined =>
-  // An empty variable is none.
+  // An empty variable counts as unset.
   parsed.flags.get(flag)?.[0] ?? (process.env[variable] || undefined)
 
 const keyOf = (parsed: Parsed): string | undefined => {
@@ -27,33 +27,36 @@ const keyOf = (parsed: Parsed): string | undefined => {
   try {
     return readFileSync(file, "utf8").trim()
   } catch (cause) {
-    throw usage(`The admin key cannot be read: ${cause instanceof Error ? cause.message : cause}.`)
+    throw usage(`Cannot read the admin token: ${cause instanceof Error ? cause.message : cause}.`)
   }
 }
 
-/** `fetch` takes the authorities of the process. Before Node 24.5 they can only be given from outside. */
+/**
+ * Adds a CA file to the process-wide CAs, which `fetch` uses. Before Node 24.5 they can only be set through the
+ * environment.
+ */
 function trust(file: string | undefined): void {
   if (file === undefined || file === "system") return
   const { getCACertificates, setDefaultCACertificates } = process.getBuiltinModule("node:tls")
   if (setDefaultCACertificates === undefined) {
     throw usage(
-      `This Node (${process.version}) takes authorities from the variable NODE_EXTRA_CA_CERTS only: set it to ${file}.`
+      `Node ${process.version} cannot load CA certificates at run time. Set NODE_EXTRA_CA_CERTS=${file} instead.`
     )
   }
-  setDefaultCACertificates([...getCACertificates("default"), readText(file, "file of authorities")])
+  setDefaultCACertificates([...getCACertificates("default"), readText(file, "CA file")])
 }
 
 export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Promise<void>): Promise<number> {
   const address = textOf(parsed, "admin", "CHRONIK_ADMIN") ?? "127.0.0.1:9094"
   if (!/^(https?:\/\/\S+|(\[[^\]\s]+\]|[^:\s]+):\d{1,5})$/.test(address)) {
-    throw usage(`--admin is "${address}", but it is host:port: 127.0.0.1:9094.`)
+    throw usage(`--admin must be HOST:PORT, such as 127.0.0.1:9094, but is "${address}".`)
   }
   const key = keyOf(parsed)
   trust(textOf(parsed, "tls-ca", "CHRONIK_TLS_CA"))
-  // If the user asks for TLS, the key does not go to the other nodes in clear text either.
+  // If the user chose TLS, the token is not sent to the other nodes in clear text either.
   const scheme = address.startsWith("https://") ? "https://" : ""
   const at = (other: string) => connectAdmin({ address: other.includes("://") ? other : scheme + other, key })
-  // `events | head` ends in order.
+  // Lets `events | head` exit cleanly.
   process.stdout.on("error", () => process.exit(0))
   try {
     await run({ admin: at(address), address, at })
@@ -68,17 +71,17 @@ const isAdminError = (error: unknown): error is AdminError =>
 
 const sentence = ({ _tag, message }: AdminError, address: string): string => {
   if (_tag === "Unreachable") {
-    return `${message} A node says at its start where its admin port is; name it with --admin if it is not ${address}.`
+    return `${message} Is the broker running? It prints its admin address at startup. If that is not ${address}, pass ` + "it with --admin."
   }
-  return _tag === "Unauthorized" ? `${message} Name the file of the key with --admin-key-file.` : message
+  return _tag === "Unauthorized" ? `${message} Pass the token file with --admin-key-file.` : message
 }
 
-/** `30s`, `5m` in milliseconds. */
+/** Parses a duration flag such as `30s` or `5m` into milliseconds. */
 export const timeOf = (parsed: Parsed, flag: string): number | undefined => {
   const text = parsed.flags.get(flag)?.[0]
   return text === undefined
     ? undefined
-    : readInt(plainAmount("time.ms", text), `--${flag}`, 0, 10 ** 12, "a time: 500ms, 30s, 5m")
+    : readInt(plainAmount("time.ms", text), `--${flag}`, 0, 10 ** 12, "a duration (such as 500ms, 30s or 5m) in milliseconds")
 }
 
 export const countOf = (text: string | undefined, flag: string): number | undefined =>

@@ -1,5 +1,5 @@
 /**
- * Runs a command's program with a Kafka client, and turns the client's errors into sentences for the terminal.
+ * Runs a command with a Kafka client, and turns the client's errors into messages for the terminal.
  */
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import { type KafkaClient, makeKafkaClient, parseBootstrap } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
@@ -18,10 +18,10 @@ const DEFAULT_TIMEOUT_SECONDS = "30"
 const PASS_OVER_MS = 2_000
 
 export function bootstrapOf(parsed: Parsed): string {
-  // An empty variable is none.
+  // An empty variable counts as unset.
   const text = parsed.flags.get("bootstrap-server")?.[0] ?? (process.env.CHRONIK_BOOTSTRAP_SERVER || DEFAULT_BOOTSTRAP)
   if (parseBootstrap(text) === undefined) {
-    throw usage(`--bootstrap-server is "${text}", but it is host:port, several with commas: 127.0.0.1:9092.`)
+    throw usage(`--bootstrap-server must be a comma-separated list of HOST:PORT, such as 127.0.0.1:9092, but is "${text}".`)
   }
   return text
 }
@@ -31,7 +31,7 @@ export function timeoutOf(parsed: Parsed): number {
   return 1_000 * readInt(plainAmount("timeout.seconds", text), "--timeout", 1, 3_600, "a number of seconds")
 }
 
-/** Runs until done or until the first signal, which interrupts the program and lets it clean up; the second one ends it. */
+/** Runs `program` to completion. The first signal interrupts it and lets it clean up; the second exits immediately. */
 export async function withClient<A>(
   parsed: Parsed,
   program: (client: KafkaClient) => Effect.Effect<A, ClientError | CliFailure, Scope.Scope>
@@ -76,9 +76,9 @@ const isClientError = (error: unknown): error is ClientError =>
 
 const sentence = (error: ClientError, bootstrap: string, anonymous: boolean): string =>
   error.kind === "closed" && anonymous
-    ? `${error.message} A broker where clients log in ends connections like this one: say who you are with --user.`
+    ? `${error.message} The broker may require authentication. If so, pass --user.`
     : error.kind === "connect"
-      ? `${error.message} Is a broker running at ${bootstrap}? Start one with "chronik-effect serve", or name another with --bootstrap-server.`
+      ? `${error.message} Is a broker running at ${bootstrap}? Start one with "chronik-effect serve", or pass ` + "another address with --bootstrap-server."
       : error.message.endsWith(".")
         ? error.message
         : `${error.message}.`

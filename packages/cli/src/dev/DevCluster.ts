@@ -1,8 +1,8 @@
 /**
- * The nodes of `cluster dev`: who they are, where they listen, and what happens to them.
+ * The nodes of `cluster dev`: their IDs, ports and lifecycle.
  *
- * All are nodes like any other, started by `serve` with the flags that an operator would write. What is special is only that
- * topics get a replica on each of up to three nodes unless they are told otherwise.
+ * They are ordinary nodes, started by `serve` with the flags that an operator would use. The only difference is that
+ * the default replication factor is the number of nodes, up to three.
  */
 import { randomBytes } from "node:crypto"
 import { existsSync, writeFileSync } from "node:fs"
@@ -18,28 +18,28 @@ export interface DevClusterOptions {
   readonly nodes: number
   readonly kafkaPort: number
   readonly directory: string
-  /** `NAME=VALUE` of broker configs. */
+  /** Broker configs as `NAME=VALUE`. */
   readonly set: ReadonlyArray<string>
-  /** Something became true of a node. */
+  /** Reports a change in a node's state. */
   readonly tell: (node: DevNode, what: string) => void
 }
 
-/** From a node's Kafka port to the one for its peers. */
+/** The offset from a node's Kafka port to its peer port. */
 const PEER_PORT_DISTANCE = 1_000
-/** And to the one for operators. */
+/** The offset from a node's Kafka port to its admin port. */
 const ADMIN_PORT_DISTANCE = 2_000
 const REPLICAS_MAX = 3
-/** In a config: the number of the node that gets it. */
+/** The placeholder for the node ID in a config. */
 const NODE = "{node}"
 const BROKER_VARIABLE = "CHRONIK_BROKER_"
 const PORT_LAST = 65_535
 export const PORT_MAX = PORT_LAST - PEER_PORT_DISTANCE
 
-/** Where operators look into the node that has this Kafka port; 0, any free one, where there is no such port. */
+/** Returns the admin port for a Kafka port, or 0 (any free port) if it would be out of range. */
 export const adminPortOf = (kafkaPort: number): number =>
   kafkaPort + ADMIN_PORT_DISTANCE > PORT_LAST ? 0 : kafkaPort + ADMIN_PORT_DISTANCE
 
-/** By `--set` and by the variables that the nodes inherit. */
+/** Whether `--set` or the inherited environment variables enable authentication or authorization. */
 const isSecured = (set: ReadonlyArray<string>): boolean => {
   const broker = new Map<string, string>()
   for (const [name, value = ""] of Object.entries(process.env)) {
@@ -52,7 +52,7 @@ const isSecured = (set: ReadonlyArray<string>): boolean => {
   return restrictsClients({ ...defaultNodeConfig, broker })
 }
 
-/** Kept across runs, so that a node started by hand can use it too. */
+/** Returns the cluster secret's file. It is kept across runs, so that a manually started node can use it too. */
 const secretFileIn = (directory: string): string => {
   const file = join(directory, "cluster.secret")
   if (!existsSync(file)) writeFileSync(file, randomBytes(32).toString("base64url"), { flag: "wx", mode: 0o600 })
@@ -86,7 +86,7 @@ export class DevCluster {
           carry: (order) => this.carry(order),
           states: () => this.nodes.map(({ node, state }) => ({ node, state }))
         },
-        ended: (reason) => tell(made, `ended by itself: ${reason}`)
+        ended: (reason) => tell(made, `exited unexpectedly: ${reason}`)
       })
       return made
     })
@@ -96,7 +96,7 @@ export class DevCluster {
     return this.nodes.map(({ kafkaPort }) => `127.0.0.1:${kafkaPort}`).join(",")
   }
 
-  /** Completes when all serve. One that does not start ends all. */
+  /** Resolves when all nodes are ready. If one fails to start, stops them all. */
   async start(): Promise<void> {
     try {
       await Promise.all(this.nodes.map((node) => this.#startOne(node)))
@@ -114,18 +114,18 @@ export class DevCluster {
   readonly carry = async ({ action, node: id }: Order): Promise<Answer> => {
     const node = this.nodes.find((one) => one.node === id)
     if (node === undefined) {
-      return refused(`There is no node ${id}: the cluster has ${this.nodes.map((one) => one.node).join(", ")}.`)
+      return refused(`There is no node ${id}. The cluster's nodes are: ${this.nodes.map((one) => one.node).join(", ")}.`)
     }
-    if (this.#stopping !== undefined) return refused("The cluster stops.")
+    if (this.#stopping !== undefined) return refused("The cluster is shutting down.")
     const { state } = node
-    if (state === "starting") return refused(`Node ${id} is starting: wait until it is ready.`)
+    if (state === "starting") return refused(`Node ${id} is starting. Wait until it is ready.`)
     const done = (what: string): Answer => {
       this.#tell(node, what)
       return { done: true, sentence: `Node ${id} is ${what}.` }
     }
     switch (action) {
       case "kill":
-        if (state === "stopped") return refused(`Node ${id} does not run.`)
+        if (state === "stopped") return refused(`Node ${id} is not running.`)
         await node.kill()
         return done("killed")
       case "pause":
@@ -139,11 +139,11 @@ export class DevCluster {
       case "cut":
         if (state !== "ready") return refused(`Node ${id} is ${state}.`)
         node.cut(true)
-        return done("cut off from the others")
+        return done("cut off from the other nodes")
       case "mend":
         if (state !== "cut") return refused(`Node ${id} is not cut off.`)
         node.cut(false)
-        return done("back among the others")
+        return done("reconnected to the other nodes")
       case "restart":
         return this.#restart(node, done)
     }
@@ -158,13 +158,13 @@ export class DevCluster {
     }
   }
 
-  /** In order; all at once. */
+  /** Stops all nodes gracefully, in parallel. */
   stop(): Promise<void> {
     this.#stopping ??= Promise.all(this.nodes.map((node) => node.stop())).then(() => {})
     return this.#stopping
   }
 
-  /** Now. */
+  /** Kills all nodes immediately. */
   async kill(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill()))
   }

@@ -1,8 +1,9 @@
 /**
- * How `cluster dev kill 2` reaches the terminal in which the cluster runs: a socket in the data directory, one line each way.
+ * The control socket through which `cluster dev kill 2` reaches the running `cluster dev` process. It is in the data
+ * directory and carries one line in each direction.
  *
- * Who may write the directory may give orders. The socket's path is taken relative to the directory, in which both sides
- * therefore stand: an absolute one may be longer than the system allows.
+ * Any user with write access to the directory may send commands. Both sides change into the directory and use a
+ * relative socket path, because an absolute path may exceed the system's length limit.
  */
 import { existsSync, rmSync } from "node:fs"
 import { connect, createServer, type Server } from "node:net"
@@ -12,7 +13,7 @@ const SOCKET = "control.sock"
 const ORDER_CHARACTERS_MAX = 256
 
 export type Action = DevAction
-/** Not the contract's own list, which would load RPC for a word. */
+/** Duplicates the admin contract's list, because importing that list would load the RPC library. */
 const ACTIONS: ReadonlyArray<Action> = ["kill", "pause", "resume", "restart", "cut", "mend"]
 
 export interface Order {
@@ -31,7 +32,7 @@ const orderOf = (line: string): Order | undefined => {
   return action === undefined ? undefined : { action, node: Number(node) }
 }
 
-/** Undefined when a cluster runs in `directory` already. */
+/** Listens on the control socket. Returns undefined if a cluster is already running in `directory`. */
 export async function listenForOrders(
   directory: string,
   carry: (order: Order) => Promise<Answer>
@@ -39,13 +40,13 @@ export async function listenForOrders(
   process.chdir(directory)
   if (existsSync(SOCKET)) {
     if ((await exchange("")) !== undefined) return undefined
-    // Left behind by a process that was killed.
+    // A killed process left the socket behind.
     rmSync(SOCKET)
   }
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     let text = ""
     socket.setEncoding("utf8")
-    // Who asks may hang up at any time.
+    // The client may disconnect at any time.
     socket.on("error", () => socket.destroy())
     socket.on("data", (chunk) => {
       text += chunk
@@ -53,7 +54,7 @@ export async function listenForOrders(
     })
     socket.on("end", () => {
       const order = orderOf(text)
-      const answer = order === undefined ? { done: false, sentence: "There is no such order." } : carry(order)
+      const answer = order === undefined ? { done: false, sentence: "Unknown command." } : carry(order)
       Promise.resolve(answer).then((found) => socket.end(JSON.stringify(found)))
     })
   })
@@ -64,7 +65,7 @@ export async function listenForOrders(
   return server
 }
 
-/** Undefined when no cluster runs in `directory`. */
+/** Sends a command. Returns undefined if no cluster is running in `directory`. */
 export async function giveOrder(directory: string, order: Order): Promise<Answer | undefined> {
   if (!existsSync(directory)) return undefined
   process.chdir(directory)
@@ -72,7 +73,7 @@ export async function giveOrder(directory: string, order: Order): Promise<Answer
   return text === undefined || text === "" ? undefined : (JSON.parse(text) as Answer)
 }
 
-/** What is answered, or undefined when nobody listens. */
+/** Returns the response, or undefined if no process is listening. */
 const exchange = (text: string): Promise<string | undefined> =>
   new Promise((settle) => {
     let answer = ""

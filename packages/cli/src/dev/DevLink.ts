@@ -1,6 +1,6 @@
 /**
- * Between a node of `cluster dev` and the terminal that started it: the node passes on what its console is told to do to others,
- * and hears when it is cut off itself. Messages go over the channel that Node gives a child process.
+ * The link between a `cluster dev` node and its parent process, over Node's IPC channel. The node forwards its
+ * console's commands (such as killing another node), and is notified when it is cut off from the network.
  */
 import type { ChildProcess } from "node:child_process"
 import type { DevCluster } from "@chronik-effect/server/config/NodeConfig.ts"
@@ -9,16 +9,16 @@ import type { DevState } from "./DevNode.ts"
 
 interface Question {
   readonly id: number
-  /** Absent: how the nodes are. */
+  /** Absent in a request for the nodes' states. */
   readonly order?: Order
 }
 
 type Reply = { readonly id: number; readonly answer: unknown } | { readonly isCut: boolean }
 
-/** Loaded before the program in these nodes, and in no other process. */
+/** The script that is preloaded in these nodes and in no other process. */
 const PRELOADED = /attached\.js$/
 
-/** The node's side; undefined in every other process. */
+/** Returns the node's end of the link, or undefined in any other process. */
 export function devLink(): DevCluster | undefined {
   if (process.send === undefined || !process.execArgv.some((argument) => PRELOADED.test(argument))) return undefined
   const waiting = new Map<number, (answer: unknown) => void>()
@@ -46,7 +46,7 @@ export interface DevTerminal {
   readonly states: () => ReadonlyArray<{ readonly node: number; readonly state: DevState }>
 }
 
-/** The terminal's side, for one node. A node that is gone when the answer comes needs none. */
+/** Serves one node's requests in the parent process. The response is dropped if the node has exited. */
 export function answerNode(child: ChildProcess, terminal: DevTerminal): void {
   child.on("message", ({ id, order }: Question) => {
     const answer = order === undefined ? terminal.states() : terminal.carry(order)

@@ -1,8 +1,8 @@
 /**
- * One node of `cluster dev`: a process of its own that runs `serve`, as an operator would start it.
+ * One node of `cluster dev`: a separate process that runs `serve`, as an operator would start it.
  *
- * Its output goes to a log file. It has a session of its own, so that a Ctrl-C of the terminal reaches only the process that
- * started it, and it stops by itself when that one is gone. It deliberately restarts nothing on its own.
+ * Its output goes to a log file. It runs in its own session, so that Ctrl-C in the terminal reaches only the parent
+ * process, and it stops when the parent exits. A failed node is deliberately not restarted.
  */
 import { type ChildProcess, spawn } from "node:child_process"
 import { appendFileSync, realpathSync } from "node:fs"
@@ -16,23 +16,26 @@ export interface DevNodeOptions {
   readonly node: number
   readonly kafkaPort: number
   readonly logFile: string
-  /** What follows `serve`. */
+  /** The arguments after `serve`. */
   readonly args: ReadonlyArray<string>
-  /** Who carries out what the node's own console is told. */
+  /** Executes the commands from the node's console. */
   readonly terminal: DevTerminal
-  /** The node ended and nobody had asked for it. */
+  /** Called when the node exits unexpectedly. */
   readonly ended: (reason: string) => void
 }
 
 const READY = /^chronik-effect \S+ ready in (.+)$/m
-/** Of a node's last output, to find out why it ended. */
+/** The amount of recent output that is kept to explain an exit. */
 const TAIL_CHARACTERS = 8_192
-/** After a node's end its last output comes; whoever else holds the other end of its pipes must hold up nobody. */
+/** How long to wait for a node's last output after it exits. Another process may be holding its pipes open. */
 const LAST_WORDS_MS_MAX = 1_000
-/** Behind `serve`'s own limit for a stop. */
+/** Longer than the shutdown limit of `serve` itself. */
 const STOP_MS_MAX = 12_000
 
-/** Not the settings that would be the same for all nodes, nor npm's: whom the nodes end with is this process. */
+/**
+ * Whether the nodes inherit a variable. Node settings must differ between nodes, and npm's variables would make the
+ * nodes watch npm instead of this process.
+ */
 const isForNodes = ([name]: readonly [string, unknown]): boolean =>
   !/^(CHRONIK|npm)_/.test(name) || name.startsWith("CHRONIK_BROKER_") || name === "CHRONIK_LOG_LEVEL"
 
@@ -44,7 +47,7 @@ export class DevNode {
   #child: ChildProcess | undefined
   #gone: Promise<void> = Promise.resolve()
   #tail = ""
-  /** An end that was asked for needs no explanation. */
+  /** Whether the exit was requested and needs no explanation. */
   #expected = false
   state: DevState = "stopped"
 
@@ -59,7 +62,7 @@ export class DevNode {
     return this.state === "stopped" ? undefined : this.#child?.pid
   }
 
-  /** Resolves with how long the start took, in the node's own words. Rejects with a sentence when it ended before. */
+  /** Resolves with the startup time that the node printed. Rejects if the node exits before it is ready. */
   start(): Promise<string> {
     const program = realpathSync(process.argv[1]!)
     const preloaded = join(dirname(program), "attached.js")
@@ -107,20 +110,20 @@ export class DevNode {
     })
   }
 
-  /** The node's own sentence, if it had one. */
+  /** Returns the node's own error message, if it printed one. */
   #reason(how: string): string {
     const said = this.#tail.split("\n").findLast((line) => /^error: |^The node failed/.test(line))
     return said?.replace(/^error: /, "") ?? `${how} Its log is ${this.logFile}.`
   }
 
-  /** As a crash: nothing is written any more. */
+  /** Kills the node like a crash: it writes nothing more. */
   async kill(): Promise<void> {
     this.#expected = true
     this.#child?.kill("SIGKILL")
     await this.#gone
   }
 
-  /** In order. A paused node goes on for it. */
+  /** Stops the node gracefully. A paused node is resumed so that it can shut down. */
   async stop(): Promise<void> {
     if (this.state === "stopped") return
     this.#expected = true
@@ -136,7 +139,7 @@ export class DevNode {
     this.state = "paused"
   }
 
-  /** Off the network between the nodes, or back on it. */
+  /** Disconnects the node from the other nodes, or reconnects it. */
   cut(isCut: boolean): void {
     tellCut(this.#child!, isCut)
     this.state = isCut ? "cut" : "ready"

@@ -1,7 +1,8 @@
 /**
- * The start-up banner: what a node says when it is ready. A pure function of its `StartReport`.
+ * The startup banner that a node prints when it is ready: a pure function of its `StartReport`.
  *
- * `plain` is for logs and pipes; `pretty` for a terminal. It makes one promise explicit: what an acknowledgement means.
+ * The banner states explicitly what an acknowledgement guarantees. `plain` renders it without colors, for logs and
+ * pipes.
  */
 import { DEFAULT_LISTENER } from "@chronik-effect/server/config/Listeners.ts"
 import type { StartReport } from "@chronik-effect/server/observe/StartReport.ts"
@@ -20,34 +21,34 @@ const address = (host: string, port: number): string => (host.includes(":") ? `[
 function durability(report: StartReport): string {
   switch (report.durability) {
     case "durable":
-      return `an acknowledgement means on disk${report.fsyncMicros === undefined ? "" : `; one fsync takes ${micros(report.fsyncMicros)} here`}`
+      return "records are on disk before they are " + `acknowledged${report.fsyncMicros === undefined ? "" : ` (fsync takes ${micros(report.fsyncMicros)})`}`
     case "unsafe-no-fsync":
-      return "UNSAFE: no fsync; a power cut or a kernel crash loses acknowledged records"
+      return "UNSAFE: no fsync; a power failure or a kernel crash loses acknowledged records"
     case "ephemeral":
-      return "ephemeral: in memory only, everything is gone when this process ends"
+      return "ephemeral: in memory only, all data is lost when this process exits"
   }
 }
 
 function recovered(report: StartReport): string {
   const { recovery } = report
   if (report.durability === "ephemeral") return "nothing to recover"
-  if (report.fresh) return "a new data directory"
+  if (report.fresh) return "nothing (new data directory)"
   const what = `${count(recovery.topics, "topic")}, ${count(recovery.partitions, "partition")} in ${duration(recovery.elapsedMs)}`
-  if (recovery.cleanStop) return `${what} after a clean stop`
+  if (recovery.cleanStop) return `${what} after a clean shutdown`
   const frames = `${count(recovery.walFrames, "batch", "batches")} from the WAL`
-  const torn = recovery.tornBytes === 0 ? "" : `, an unfinished write of ${count(recovery.tornBytes, "byte")} cut off`
+  const torn = recovery.tornBytes === 0 ? "" : `, an incomplete write of ${count(recovery.tornBytes, "byte")} truncated`
   return `${what} after a crash: ${frames}${torn}`
 }
 
 function admin({ host, port, insteadOf, keyFile }: NonNullable<StartReport["admin"]>): string {
-  const moved = insteadOf === undefined ? "" : `, since another process has ${insteadOf}`
-  return `${address(host, port)}${moved}${keyFile === undefined ? "" : `, key in ${keyFile}`}`
+  const moved = insteadOf === undefined ? "" : ` (port ${insteadOf} is in use)`
+  return `${address(host, port)}${moved}${keyFile === undefined ? "" : `, token in ${keyFile}`}`
 }
 
-/** One listener as it always was; of several each with its name. */
+/** Returns one row per listener. The name is left out if there is only the default listener. */
 function kafka({ listeners, ...report }: StartReport): ReadonlyArray<readonly [string, string]> {
   const told = (listen: string, advertised: string) =>
-    advertised === listen ? listen : `${listen}, clients are told ${advertised}`
+    advertised === listen ? listen : `${listen}, advertised as ${advertised}`
   const [first] = listeners
   if (listeners.length === 1 && first?.name === DEFAULT_LISTENER) {
     return [["kafka", told(address(report.host, report.port), address(report.advertisedHost, report.advertisedPort))]]
@@ -58,15 +59,15 @@ function kafka({ listeners, ...report }: StartReport): ReadonlyArray<readonly [s
   ])
 }
 
-/** Beyond this machine a broker without logins is everybody's. */
+/** Returns a warning if other hosts can reach a listener that has no authentication. */
 const open = (listeners: StartReport["listeners"]): ReadonlyArray<string> => {
   const reached = listeners.filter((listener) => listener.open).map(({ host, port }) => address(host, port))
   return reached.length === 0
     ? []
-    : [`OPEN: whoever reaches ${reached.join(" or ")} needs no login; see "chronik-effect user --help"`]
+    : [`OPEN: no authentication on ${reached.join(" and ")}; see "chronik-effect user --help"`]
 }
 
-const EARLY = "metadata.acks=leader: a fail-over may lose acknowledged changes of configs and quotas"
+const EARLY = "metadata.acks=leader: a failover may lose acknowledged config and quota changes"
 
 export function renderBanner(report: StartReport, paint: Paint = plain): string {
   const safe = report.durability === "durable"

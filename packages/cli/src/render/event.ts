@@ -1,19 +1,19 @@
 /**
- * What happens to a served broker as a process (ready, stopping, stopped), in the format of its log: whoever collects JSON must
- * find every line to be JSON. The log's own lines are written by the server.
+ * Renders a broker's process events (ready, stopping, stopped) in its log format, so that a JSON log contains only JSON
+ * lines. The server writes all other log lines.
  */
 import type { LogFormat } from "@chronik-effect/server/config/NodeConfig.ts"
 
 export interface ProcessEvent {
-  /** One word for machines. */
+  /** A single word, for programs. */
   readonly message: string
   readonly level: "INFO" | "WARN" | "ERROR"
-  /** For people, who get nothing else. */
+  /** The text for people. The pretty format prints nothing else. */
   readonly sentence: string
   readonly fields?: object
 }
 
-/** A line with its end. */
+/** Returns one line, including the newline. */
 export function renderEvent(format: LogFormat, event: ProcessEvent, now: Date): string {
   if (format === "pretty") return `${event.sentence}\n`
   const { message, level, sentence, fields } = event

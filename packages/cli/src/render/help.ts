@@ -1,5 +1,5 @@
 /**
- * The help page of a command, from its description.
+ * Renders a command's help page from its definition.
  */
 import { type Command, type Flag, HELP } from "../args/Command.ts"
 
@@ -12,10 +12,10 @@ const right = (flag: Flag): string =>
   `${flag.doc}${flag.fallback === undefined ? "" : ` (default ${flag.fallback})`}${flag.repeated === true ? " (repeatable)" : ""}`
 
 const WIDTH = 80
-/** A longer name has its text on the next line. */
+/** A longer name gets its description on the next line. */
 const NAME_WIDTH_MAX = 30
 
-/** Cut at spaces, so that each line has at most `width` characters where its words allow it. */
+/** Wraps text at spaces into lines of at most `width` characters, unless a single word is longer. */
 function wrapped(text: string, width: number): ReadonlyArray<string> {
   const lines: Array<string> = []
   let line = ""

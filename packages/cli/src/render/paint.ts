@@ -1,8 +1,8 @@
 /**
- * Colours of the terminal, where the stream is one that shows them.
+ * Terminal colors, for streams that support them.
  *
- * Own code instead of `styleText`: importing `node:util` costs a start 2-3 ms, because an ES module import of it loads
- * everything that it hands out.
+ * This replaces `styleText`, because importing `node:util` as an ES module loads all of its exports and adds 2-3 ms to
+ * startup.
  */
 const CODES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33 } as const
 
@@ -13,7 +13,7 @@ export const plain: Paint = (_style, text) => text
 
 const coloured: Paint = (style, text) => `\u001b[${CODES[style]}m${text}\u001b[0m`
 
-/** https://no-color.org and the usual FORCE_COLOR are heeded. */
+/** Chooses whether to use colors. Honors NO_COLOR (https://no-color.org) and FORCE_COLOR. */
 export function paintFor(
   stream: { readonly isTTY?: boolean },
   env: Readonly<Record<string, string | undefined>>

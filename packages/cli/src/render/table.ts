@@ -1,5 +1,5 @@
 /**
- * Rows of text as an aligned table. Numbers are told from words by the column, not by the cell.
+ * Renders rows of text as an aligned table. Alignment is set per column.
  */
 export interface Column {
   readonly title: string

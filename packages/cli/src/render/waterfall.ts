@@ -1,4 +1,4 @@
-/** A trace in the terminal: a line for each stage, with its place in time. */
+/** Renders a trace for the terminal: one line per stage, with a bar that shows its position in time. */
 import type { Trace, TraceSpan } from "../admin/AdminApi.ts"
 import type { Paint } from "./paint.ts"
 
@@ -10,7 +10,9 @@ export const milliseconds = (ms: number): string =>
 
 const clock = (ms: number): string => new Date(ms).toISOString().slice(11, 23)
 
-/** From where to where the bar is filled, within `BAR` places; never empty, so that short stages are seen. */
+/**
+ * Returns the span's bar, `BAR` characters wide. At least one character is filled, so that short stages are visible.
+ */
 const barOf = ({ fromMs, toMs, kind }: TraceSpan, startMs: number, wholeMs: number): string => {
   const place = (ms: number) => Math.round(((ms - startMs) / wholeMs) * BAR)
   const from = Math.min(BAR - 1, Math.max(0, place(fromMs)))

@@ -1,7 +1,7 @@
 /**
  * Kafka's own broker configs (`log.retention.ms`) as an operator writes them: `--set`, `CHRONIK_BROKER_*`, `[broker]`.
  *
- * Names, types and limits are `core/config`'s; here are only the sentences.
+ * `core/config` defines the names, types and limits. This module adds the error messages.
  */
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { invalidReason } from "@chronik-effect/core/config/ConfigDefinition.ts"
@@ -13,7 +13,7 @@ import { didYouMean } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
 import { plainAmount } from "./Quantity.ts"
 
-/** Settings of ours that a user of Kafka would look for under Kafka's name. */
+/** Kafka configs that are set with a dedicated flag instead. */
 const OURS: ReadonlyMap<string, string> = new Map([
   ["log.dir", "--data-dir"],
   ["log.dirs", "--data-dir"],
@@ -21,26 +21,26 @@ const OURS: ReadonlyMap<string, string> = new Map([
   ["broker.id", "--node-id"]
 ])
 
-/** A name of Kafka's `server.properties`, whether it is set by that name here or not. */
+/** Whether the name is a key of Kafka's `server.properties`, even if chronik-effect uses a flag for it. */
 export const isKafkaName = (name: string): boolean => BROKER_CONFIGS.has(name) || name.startsWith("listener.name.")
 
 export const isSecret = (name: string): boolean =>
   (definitionOf(name)?.type ?? (/password|passphrase|secret/.test(name) ? "password" : "")) === "password"
 
 /**
- * Puts one broker config into `broker`; throws a sentence about an unknown name or an invalid value. Security settings and values with
- * placeholders are checked later, all together (`core/config/SettingReview.ts`).
+ * Adds one broker config to `broker`. Throws if the name is unknown or the value is invalid. Security settings and values
+ * with placeholders are validated together later (`core/config/SettingReview.ts`).
  */
 export function applyBrokerSetting(name: string, written: string, where: string, broker: Map<string, string>): void {
   const text = plainAmount(name, written)
   const ours = OURS.get(name)
-  if (ours !== undefined) throw usage(`${where}: the broker config "${name}" is set with ${ours} here.`)
+  if (ours !== undefined) throw usage(`${where}: use ${ours} instead of the broker config "${name}".`)
   if (verdictOf(name, text).kind === "unknown") {
     const ofTopics = TOPIC_CONFIGS.get(name)?.synonyms[0]
     const hint =
       ofTopics === undefined
         ? didYouMean(name, BROKER_CONFIGS.keys())
-        : ` That is a topic's; for all topics it is "${ofTopics.name}".`
+        : ` That is a topic config. The broker-wide default is "${ofTopics.name}".`
     throw usage(`${where}: there is no broker config "${name}".${hint}`)
   }
   const definition = isAboutSecurity(name) || hasPlaceholder(text) ? undefined : BROKER_CONFIGS.get(name)
@@ -49,6 +49,6 @@ export function applyBrokerSetting(name: string, written: string, where: string,
   broker.set(name, text.trim())
 }
 
-/** `CHRONIK_BROKER_LOG_RETENTION_MS` → `log.retention.ms`: a variable cannot hold dots. */
+/** Maps `CHRONIK_BROKER_LOG_RETENTION_MS` to `log.retention.ms`, because a variable name cannot contain dots. */
 export const brokerNameOfVariable = (variable: string, prefix: string): string =>
   variable.slice(prefix.length).toLowerCase().replaceAll("_", ".")

@@ -134,7 +134,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "data-dir",
     value: "DIR",
-    doc: "Directory of everything that is durable",
+    doc: "Directory for all persistent data",
     fallback: defaultNodeConfig.dataDir,
     show: (values) => values.dataDir,
     read: (text, where, draft) => {
@@ -144,7 +144,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "host",
     value: "ADDRESS",
-    doc: "Address to listen on; 0.0.0.0 is every interface",
+    doc: "Address to listen on; 0.0.0.0 means all interfaces",
     fallback: defaultNodeConfig.host,
     show: (values) => values.host,
     read: (text, where, draft) => {
@@ -154,7 +154,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "listener",
     value: "NAME=HOST:PORT",
-    doc: "Instead of one address several, each with a name; ,advertised=HOST:PORT and ,protocol=SASL_SSL may follow",
+    doc: "Named listener, instead of --kafka-port. Options follow after commas: clients=0.0.0.0:9092,protocol=SSL or ...,advertised=HOST:PORT",
     repeated: true,
     show: ({ listeners }) => (listeners ?? []).map(listenerText).join(","),
     read: (text, where, draft) => {
@@ -165,7 +165,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "kafka-port",
     value: "PORT",
-    doc: "Port of the Kafka protocol; 0 is any free one",
+    doc: "Port for Kafka clients; 0 picks a free port",
     fallback: String(defaultNodeConfig.kafkaPort),
     show: (values) => String(values.kafkaPort),
     read: (text, where, draft) => {
@@ -175,7 +175,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "advertised-addr",
     value: "HOST[:PORT]",
-    doc: "Address that clients are told to connect to",
+    doc: "Address that the broker advertises to clients",
     fallback: "the listening address",
     show: ({ advertised }) =>
       advertised === undefined ? "" : `${advertised.host}${advertised.port === undefined ? "" : `:${advertised.port}`}`,
@@ -186,7 +186,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "tls-cert",
     value: "FILE",
-    doc: "What listeners with TLS show: the certificate, those up to its authority, and the key (PEM); read again when it changes",
+    doc: "PEM file with the certificate chain and private key for TLS listeners; reloaded when it changes",
     show: (values) => values.broker.get("ssl.keystore.location") ?? "",
     read: (text, where, draft) => {
       draft.broker.set("ssl.keystore.location", readText(text, where, "a file"))
@@ -195,7 +195,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "tls-key",
     value: "FILE",
-    doc: "The key, where it has a file of its own",
+    doc: "PEM file with the private key, if the key is not in --tls-cert",
     show: ({ tlsKeyFile }) => tlsKeyFile ?? "",
     read: (text, where, draft) => {
       draft.tlsKeyFile = readText(text, where, "a file")
@@ -204,7 +204,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "tls-client-ca",
     value: "FILE",
-    doc: "Clients must show a certificate of these authorities (PEM), which says who they are",
+    doc: "Require client certificates (mTLS) signed by a CA in this PEM file",
     show: (values) => values.broker.get("ssl.truststore.location") ?? "",
     read: (text, where, draft) => {
       draft.broker.set("ssl.truststore.location", readText(text, where, "a file"))
@@ -214,7 +214,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "node-id",
     value: "N",
-    doc: "Id of this broker in Metadata",
+    doc: "ID of this node, unique in the cluster",
     fallback: String(defaultNodeConfig.nodeId),
     show: (values) => String(values.nodeId),
     read: (text, where, draft) => {
@@ -224,7 +224,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "cluster-id",
     value: "ID",
-    doc: "Id of the cluster, the same on all nodes; without it a new cluster generates one",
+    doc: "Cluster ID, the same on all nodes. A new cluster generates one if this is not set",
     show: ({ clusterId }) => clusterId ?? "",
     read: (text, where, draft) => {
       // Kafka takes any text too, not only a UUID.
@@ -235,7 +235,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "peer",
     value: "N@HOST:PORT",
-    doc: "A node of the cluster and where it listens for the others; once for each, this one included",
+    doc: "ID and peer address of a cluster node. Give it once per node, including this node",
     repeated: true,
     show: ({ peers }) => (peers ?? []).map(({ node, host, port }) => `${node}@${host}:${port}`).join(", "),
     read: (text, where, draft) => {
@@ -245,8 +245,8 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "peer-port",
     value: "PORT",
-    doc: "Port on which this node listens for its peers",
-    fallback: "the one of --peer",
+    doc: "Port on which this node listens for other nodes",
+    fallback: "this node's port in --peer",
     show: ({ peerPort }) => (peerPort === undefined ? "" : String(peerPort)),
     read: (text, where, draft) => {
       draft.peerPort = readInt(text, where, 0, 65_535, "a port")
@@ -255,7 +255,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "cluster-secret-file",
     value: "FILE",
-    doc: "What the nodes of a cluster prove to each other; needed beyond loopback, with logins or with ACLs",
+    doc: "File with the shared secret that nodes use to authenticate each other. Required if the cluster uses non-loopback addresses, client authentication or ACLs",
     show: ({ clusterSecret }) => (clusterSecret === undefined ? "" : "(hidden)"),
     read: (text, where, draft) => {
       draft.clusterSecretFile = readText(text, where, "a file")
@@ -264,7 +264,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "previous-cluster-secret-file",
     value: "FILE",
-    doc: "Also accepted while the cluster changes its secret; none if the cluster had no secret",
+    doc: "File with the old secret, which is also accepted while you rotate secrets. Use the word none if the cluster had no secret",
     show: ({ previousClusterSecret: secret }) => (secret instanceof Uint8Array ? "(hidden)" : (secret ?? "")),
     read: (text, where, draft) => {
       draft.previousClusterSecretFile = readText(text, where, "a file, or none")
@@ -273,7 +273,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-port",
     value: "PORT",
-    doc: "Port for operators: traces, metrics, health; 0 is any free one, off is none",
+    doc: "HTTP port for the web console, traces, metrics and health checks; 0 picks a free port, off disables it",
     fallback: String(DEFAULT_ADMIN.port),
     show: ({ admin = DEFAULT_ADMIN }) => (admin === "off" ? admin : String(admin.port)),
     read: (text, where, draft) => {
@@ -284,7 +284,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-host",
     value: "ADDRESS",
-    doc: "Address of that port; beyond this machine it needs a key",
+    doc: "Address that the admin port listens on. A non-loopback address requires --admin-key-file",
     fallback: DEFAULT_ADMIN.host,
     show: ({ admin = DEFAULT_ADMIN }) => (admin === "off" ? "" : admin.host),
     read: (text, where, draft) => {
@@ -294,7 +294,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-key-file",
     value: "FILE",
-    doc: "What operators have to show: any text without blanks",
+    doc: "File with the bearer token that the admin port requires (text without spaces)",
     show: ({ admin }) => (typeof admin === "object" && admin.key !== undefined ? "(hidden)" : ""),
     read: (text, where, draft) => {
       draft.adminKeyFile = readText(text, where, "a file")
@@ -303,7 +303,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "otlp-url",
     value: "URL",
-    doc: "Collector of OpenTelemetry that is sent metrics and traces, such as http://127.0.0.1:4318",
+    doc: "Export metrics and traces to this OpenTelemetry collector, such as http://127.0.0.1:4318",
     show: ({ otlpUrl }) => otlpUrl ?? "",
     read: (text, where, draft) => {
       draft.otlpUrl = readUrl(text, where)
@@ -312,7 +312,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "otlp-sample",
     value: "SHARE",
-    doc: "Share of all requests that the collector gets beside the slow and the failed, such as 0.01",
+    doc: "Fraction of all requests to export as traces, such as 0.01, in addition to slow and failed requests",
     fallback: "0",
     show: ({ otlpSample }) => String(otlpSample ?? 0),
     read: (text, where, draft) => {
@@ -325,7 +325,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "default-partitions",
     value: "N",
-    doc: "Partitions of a topic created without a count",
+    doc: "Default number of partitions for new topics",
     fallback: "1",
     show: (values) => values.broker.get("num.partitions") ?? "1",
     read: (text, where, draft) => {
@@ -334,20 +334,20 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   },
   {
     name: "ephemeral",
-    doc: "Keep everything in memory; nothing survives the process",
+    doc: "Keep all data in memory; it is lost when the process exits",
     show: (values) => String(values.durability === "ephemeral"),
     read: durabilitySwitch("ephemeral")
   },
   {
     name: "unsafe-no-fsync",
-    doc: "Acknowledge before the disk has the data; a power cut loses it",
+    doc: "Acknowledge writes without waiting for fsync; a power failure can lose acknowledged records",
     show: (values) => String(values.durability === "unsafe-no-fsync"),
     read: durabilitySwitch("unsafe-no-fsync")
   },
   {
     name: "log-format",
     value: "FORMAT",
-    doc: `${LOG_FORMATS.join(", ")}`,
+    doc: `Log format: ${LOG_FORMATS.join(", ")}`,
     fallback: defaultNodeConfig.logFormat,
     show: (values) => values.logFormat,
     read: (text, where, draft) => {
@@ -357,7 +357,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "log-level",
     value: "LEVEL",
-    doc: `${LOG_LEVELS.join(", ")}`,
+    doc: `Log level: ${LOG_LEVELS.join(", ")}`,
     fallback: defaultNodeConfig.logLevel,
     show: (values) => values.logLevel,
     read: (text, where, draft) => {
