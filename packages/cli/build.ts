@@ -35,7 +35,7 @@ const TAKEN = new Set(["node:fs", "node:net", "node:os", "node:path", "node:zlib
  * The command line itself and the few effect modules that it needs. A help page or `cluster dev` loads nothing else.
  */
 const LINE =
-  /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(Starter|Flags)|dev\/DevLink|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/config\/(Listeners|NodeDefaults)|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
+  /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(Starter|Flags)|dev\/DevLink|admin\/LocalKey|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/config\/(Listeners|NodeDefaults)|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
 /** A standalone node and its imports. Code for clusters, the admin port and authentication is loaded on demand. */
 const NODE = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/Serve\.ts/
 /**

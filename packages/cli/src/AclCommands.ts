@@ -1,62 +1,105 @@
-/** The commands about who may do what. */
-import type { Command, Flag } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT, TIMEOUT } from "./ClientFlags.ts"
-
-const NAME = "NAME[*]"
+/** Definitions of the `acl` commands. */
+import type { Argument, Command, Flag } from "./args/Command.ts"
+import { CLUSTER, JSON_OUTPUT, USER } from "./ClientFlags.ts"
 
 const RESOURCES: ReadonlyArray<Flag> = [
-  { name: "topic", value: NAME, doc: "A topic; orders-* is every name that begins so, * every topic", repeated: true },
-  { name: "group", value: NAME, doc: "A consumer group", repeated: true },
-  { name: "transactional-id", value: NAME, doc: "A transactional id", repeated: true },
-  { name: "token", value: NAME, doc: "A delegation token", repeated: true },
+  { name: "topic", value: "NAME", doc: "Topic", repeated: true },
+  { name: "group", value: "NAME", doc: "Consumer group", repeated: true },
+  { name: "transactional-id", value: "NAME", doc: "Transactional ID", repeated: true },
+  { name: "token", value: "NAME", doc: "Delegation token ID", repeated: true },
   {
-    name: "user",
-    value: NAME,
-    doc: "With User: in front, a user for whom others make tokens: User:alice",
+    name: "user-principal",
+    value: "NAME",
+    doc: "User that delegation tokens are created for, such as User:alice",
     repeated: true
   },
   { name: "cluster", doc: "The cluster itself" }
 ]
-const HOST: Flag = { name: "host", value: "ADDRESS", doc: "From this address only" }
-const PRINCIPAL = { name: "principal", doc: "who: alice, which is User:alice; User:* is everybody" }
-const OPERATIONS = { name: "operations", doc: "read,write,create,delete,alter,describe,alter-configs,… or all" }
-const CONNECTION = [JSON_OUTPUT, ...CLUSTER, TIMEOUT]
+const HOST_FILTER: Flag = { name: "host", value: "ADDRESS", doc: "Only ACLs for this client address" }
+const PRINCIPAL: Argument = {
+  name: "principal",
+  doc: "A principal such as User:alice, or just alice; User:* means all users"
+}
+const OPERATIONS: Argument = {
+  name: "operations",
+  doc: "Comma-separated operations, such as read, write, create, delete, alter, describe, alter-configs or all"
+}
+
+/** `--user` may repeat here, because `--user User:alice` is also accepted for `--user-principal User:alice`. */
+const COMMON: ReadonlyArray<Flag> = [
+  JSON_OUTPUT,
+  ...CLUSTER.map((flag) => (flag === USER ? { ...flag, repeated: true } : flag))
+]
+const PATTERNS =
+  "Choose resources with --topic, --group and the other resource flags. A name can be a prefix such as 'orders-*', or '*' for all names."
+const USER_AS_RESOURCE = "A --user value that contains a colon or ends in * is treated as --user-principal."
 
 export const acl: Command = {
   name: "acl",
-  doc: "Say who may do what, on any Kafka-compatible cluster with an authorizer",
+  doc: "Manage access control lists (ACLs)",
+  notes: ["These commands work with any Kafka-compatible cluster that has an authorizer."],
   flags: [],
+  examples: [["Allow alice to produce to a topic", "chronik-effect acl add alice write --topic orders"]],
   subcommands: [
     {
       name: "list",
+      synonym: "ls",
       doc: "List ACLs",
+      notes: [PATTERNS, USER_AS_RESOURCE],
       arguments: [{ ...PRINCIPAL, optional: true }],
-      flags: [...RESOURCES, HOST, ...CONNECTION],
+      flags: [...RESOURCES, HOST_FILTER, ...COMMON],
+      examples: [
+        ["List all ACLs", "chronik-effect acl list"],
+        ["List alice's ACLs on one topic", "chronik-effect acl list alice --topic orders"]
+      ],
       run: async (parsed) => (await import("./commands/Acl.ts")).list(parsed)
     },
     {
       name: "add",
-      doc: "Allow somebody something, or deny it",
+      doc: "Allow or deny operations for a principal",
+      notes: [PATTERNS, USER_AS_RESOURCE],
       arguments: [PRINCIPAL, OPERATIONS],
-      flags: [...RESOURCES, HOST, { name: "deny", doc: "Deny it, whatever else is allowed" }, ...CONNECTION],
-      notes: [
-        "A producer needs write on its topics:             acl add alice write --topic orders",
-        "A consumer needs read on topics and its group:    acl add bob read --topic orders --group billing"
+      flags: [
+        ...RESOURCES,
+        { name: "host", value: "ADDRESS", doc: "Apply only to clients at this address", fallback: "any address" },
+        { name: "deny", doc: "Deny the operations. A deny rule overrides any allow rule" },
+        ...COMMON
+      ],
+      examples: [
+        ["A producer needs write on its topics", "chronik-effect acl add alice write --topic orders"],
+        [
+          "A consumer needs read on its topics and its group",
+          "chronik-effect acl add bob read --topic 'orders-*' --group billing"
+        ]
       ],
       run: async (parsed) => (await import("./commands/Acl.ts")).add(parsed)
     },
     {
       name: "remove",
-      doc: "Remove the ACLs that fit",
+      doc: "Remove all matching ACLs",
+      notes: [PATTERNS, USER_AS_RESOURCE],
       arguments: [PRINCIPAL, { ...OPERATIONS, optional: true }],
-      flags: [...RESOURCES, HOST, ...CONNECTION],
+      flags: [...RESOURCES, HOST_FILTER, ...COMMON],
+      examples: [
+        ["Remove one ACL", "chronik-effect acl remove alice write --topic orders"],
+        ["Remove all of bob's ACLs", "chronik-effect acl remove bob"]
+      ],
       run: async (parsed) => (await import("./commands/Acl.ts")).remove(parsed)
     },
     {
       name: "test",
-      doc: "Whether somebody may do that, and by which rule; ends with 1 when not",
-      arguments: [PRINCIPAL, { name: "operation", doc: "one of them" }],
-      flags: [...RESOURCES, HOST, ...CONNECTION],
+      doc: "Check whether a principal may perform an operation",
+      notes: [
+        "Tests one operation on one resource, and prints the rule that decides the result. Exits with 1 if access is denied.",
+        USER_AS_RESOURCE
+      ],
+      arguments: [PRINCIPAL, { name: "operation", doc: "An operation, such as read or write" }],
+      flags: [
+        ...RESOURCES,
+        { name: "host", value: "ADDRESS", doc: "Client address to test", fallback: "127.0.0.1" },
+        ...COMMON
+      ],
+      examples: [["Check whether alice may read a topic", "chronik-effect acl test alice read --topic orders"]],
       run: async (parsed) => (await import("./commands/Acl.ts")).test(parsed)
     }
   ]

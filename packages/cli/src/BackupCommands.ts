@@ -1,35 +1,34 @@
-/** `backup` and `restore`: topics and group offsets into a directory, and back into a cluster. */
+/** Definitions of `backup` and `restore`, which copy topics and group offsets to a directory and back to a cluster. */
 import type { Command, Flag } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT, TIMEOUT } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
 
-const DIRECTORY = [{ name: "directory", doc: "the directory of the backup" }] as const
+const DIRECTORY = [{ name: "directory", doc: "Backup directory" }] as const
 
 const COMMON: ReadonlyArray<Flag> = [
-  { name: "skip-groups", doc: "Leave out the offsets of consumer groups" },
+  { name: "skip-groups", doc: "Skip the committed offsets of consumer groups" },
   { name: "quiet", alias: "q", doc: "Print only warnings and errors" },
   JSON_OUTPUT,
-  ...CLUSTER,
-  TIMEOUT
+  ...CLUSTER
 ]
+const RESUME = "After an interruption, run the same command again to resume."
 
 export const backup: Command = {
   name: "backup",
-  doc: "Copy topics, their configs and group offsets from a running cluster into a directory",
+  doc: "Back up topics, their configs and group offsets to a directory",
+  notes: [`The backup is taken from a running cluster. ${RESUME}`],
   arguments: DIRECTORY,
   flags: [
     { name: "topic", value: "TOPIC", doc: "Back up this topic", fallback: "all topics", repeated: true },
     ...COMMON
   ],
-  notes: [
-    "Example: chronik-effect backup backups/monday --topic orders",
-    "After an interruption, run the same command again to resume."
-  ],
+  examples: [["Back up one topic", "chronik-effect backup backups/monday --topic orders"]],
   run: async (parsed) => (await import("./commands/Backup.ts")).backup(parsed)
 }
 
 export const restore: Command = {
   name: "restore",
-  doc: "Verify a backup and write it into a running cluster",
+  doc: "Verify a backup and restore it to a running cluster",
+  notes: [`Each target topic must be empty or not exist yet. ${RESUME}`],
   arguments: DIRECTORY,
   flags: [
     {
@@ -42,18 +41,24 @@ export const restore: Command = {
     { name: "verify-only", doc: "Only verify the backup; needs no cluster" },
     {
       name: "replication-factor",
+      alias: "r",
       value: "N",
-      doc: "Replicas of the topics that are created",
-      fallback: "as in the backup, at most the number of brokers"
+      doc: "Replication factor of the created topics",
+      fallback: "the saved value, limited to the number of brokers"
     },
-    { name: "config", value: "NAME=VALUE", doc: "Set a config of every topic: retention.ms=30d", repeated: true },
-    { name: "unset", value: "NAME", doc: "Leave out a saved config", repeated: true },
+    {
+      name: "config",
+      synonym: "set",
+      value: "NAME=VALUE",
+      doc: "Set a config on every restored topic, such as retention.ms=30d",
+      repeated: true
+    },
+    { name: "unset", value: "NAME", doc: "Do not restore this topic config", repeated: true },
     { name: "allow-expired", doc: "Restore even if retention will delete some records right away" },
     ...COMMON
   ],
-  notes: [
-    "Example: chronik-effect restore backups/monday --topic orders=orders-restored",
-    "A topic must be absent or empty. After an interruption, run the same command again to resume."
+  examples: [
+    ["Restore one topic under a new name", "chronik-effect restore backups/monday --topic orders=orders-restored"]
   ],
   run: async (parsed) => (await import("./commands/Backup.ts")).restore(parsed)
 }

@@ -1,166 +1,222 @@
-/**
- * The commands below `cluster`: what they are called, and where their code is.
- */
-import type { Command, Flag } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT, TIMEOUT } from "./ClientFlags.ts"
+/** Definitions of the `cluster` commands. */
+import type { Argument, Command, Flag } from "./args/Command.ts"
+import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
 
 const DEV_DIRECTORY: Flag = {
   name: "data-dir",
   value: "DIR",
-  doc: "Where the nodes keep their data and logs",
+  doc: "Directory for the cluster's data and logs",
   fallback: "./chronik-cluster"
 }
 
-const NODE = { name: "node", doc: "its number, as --node-id gives it" }
+const NODE: Argument = { name: "node", doc: "Node ID" }
+const TOPIC: Argument = { name: "topic", doc: "Topic name" }
 
-const devOrder = (name: string, doc: string): Command => ({
+const devOrder = (name: string, doc: string, example: string): Command => ({
   name,
   doc,
-  arguments: [{ name: "node", doc: "its number" }],
+  notes: ['Run this in a second terminal while "cluster dev" is running, with the same --data-dir.'],
+  arguments: [NODE],
   flags: [DEV_DIRECTORY],
+  examples: [[example, `chronik-effect cluster dev ${name} 2`]],
   run: async (parsed) => (await import("./commands/ClusterDev.ts")).order(parsed)
 })
 
 export const cluster: Command = {
   name: "cluster",
-  doc: "Look at a cluster, or try one out on this machine",
+  doc: "Inspect and manage a cluster, or run one locally",
   flags: [],
+  examples: [
+    ["Start a local three-node cluster", "chronik-effect cluster dev"],
+    ["Check a cluster's health", "chronik-effect cluster status"]
+  ],
   subcommands: [
     {
       name: "status",
-      doc: "Show nodes, controller, partitions without a leader and replicas that are behind",
-      flags: [...CLUSTER, JSON_OUTPUT, TIMEOUT],
-      notes: ["The exit code is 1 while something is wrong. It works with any Kafka-compatible cluster."],
+      doc: "Show the nodes, the controller and any problems",
+      notes: [
+        "Problems include nodes that are down, partitions without a leader and under-replicated partitions. Exits with 1 if the cluster is unhealthy. Works with any Kafka-compatible cluster."
+      ],
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["Check a remote cluster", "chronik-effect cluster status -b kafka-1:9092,kafka-2:9092"]],
       run: async (parsed) => (await import("./commands/ClusterStatus.ts")).status(parsed)
     },
     {
       name: "add-node",
-      doc: "Take a node into the cluster",
+      doc: "Add a node to the cluster",
+      notes: [
+        'Run this before or after you start the new node. Start the node with "serve --node-id" and two --peer flags: its own address and the address of an existing node.',
+        "The new node becomes a voter in the metadata quorum if the cluster has fewer than five voters."
+      ],
       arguments: [NODE],
       flags: [
-        ...CLUSTER,
-        { name: "observer", doc: "It never votes on the metadata; else it does while fewer than five do" },
-        { name: "spread", doc: "Then move its share of all replicas to it" },
+        { name: "observer", doc: "Never make this node a voter" },
+        { name: "spread", doc: "After the node joins, move an even share of the existing replicas to it" },
         JSON_OUTPUT,
-        TIMEOUT
+        ...CLUSTER
       ],
-      notes: ["Before or after it is started. It needs the address of one node of the cluster, and its own: --peer."],
+      examples: [["Add node 4 and move replicas to it", "chronik-effect cluster add-node 4 --spread"]],
       run: async (parsed) => (await import("./commands/ClusterMembers.ts")).addNode(parsed)
     },
     {
       name: "remove-node",
-      doc: "Move everything off a node and let it go",
+      doc: "Move all replicas off a node and remove the node",
+      notes: [
+        "The removal continues even if this command is interrupted or times out. You can also remove a node that is down."
+      ],
       arguments: [NODE],
       flags: [
-        ...CLUSTER,
-        { name: "fewer-replicas", doc: "Where no other node is left for a replica, go on with one less" },
+        { name: "fewer-replicas", doc: "Let a partition lose a replica if no other node can take it" },
         JSON_OUTPUT,
-        TIMEOUT
+        ...CLUSTER
       ],
-      notes: ["The cluster goes on with it when this command ends early. A node that is dead can be removed, too."],
+      examples: [["Decommission node 4", "chronik-effect cluster remove-node 4"]],
       run: async (parsed) => (await import("./commands/ClusterMembers.ts")).removeNode(parsed)
     },
     {
       name: "transfer-leadership",
-      doc: "Let another node be the controller",
+      doc: "Make another node the controller",
       arguments: [NODE],
-      flags: [...CLUSTER, JSON_OUTPUT, TIMEOUT],
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["Make node 2 the controller", "chronik-effect cluster transfer-leadership 2"]],
       run: async (parsed) => (await import("./commands/ClusterMembers.ts")).transferLeadership(parsed)
     },
     {
       name: "rebalance",
-      doc: "Let the first replica of every partition lead again",
+      doc: "Elect preferred leaders, or spread replicas evenly",
+      notes: ["By default, this command makes each partition's preferred (first) replica its leader."],
       flags: [
-        ...CLUSTER,
-        { name: "spread", doc: "Move replicas instead, as few as needed, so that every node has its share" },
+        { name: "spread", doc: "Spread replicas evenly across the nodes instead, moving as few as possible" },
         JSON_OUTPUT,
-        TIMEOUT
+        ...CLUSTER
+      ],
+      examples: [
+        ["Move leadership back after a restart", "chronik-effect cluster rebalance"],
+        ["Even out the replicas after adding a node", "chronik-effect cluster rebalance --spread"]
       ],
       run: async (parsed) => (await import("./commands/ClusterMoves.ts")).rebalance(parsed)
     },
     {
       name: "reassign",
-      doc: "Give a topic's partitions other replicas",
-      arguments: [{ name: "topic", doc: "the topic's name" }],
-      flags: [
-        ...CLUSTER,
-        { name: "replicas", value: "N,N,N", doc: "Nodes that are to have it; the first one leads" },
-        { name: "replication-factor", value: "N", doc: "Or how many: those that are there stay, others are spread" },
-        { name: "partition", alias: "p", value: "N", doc: "This one", fallback: "all of the topic", repeated: true },
-        { name: "cancel", doc: "Cancel the moves in progress and restore the original replicas" },
-        JSON_OUTPUT,
-        TIMEOUT
+      doc: "Move a topic's replicas or change their number",
+      notes: [
+        'Specify one of --replicas, --replication-factor and --cancel. The topic stays available while its records are copied. "cluster status" shows the progress.'
       ],
-      notes: ['The records are copied while clients go on; "cluster status" shows what still moves.'],
+      arguments: [TOPIC],
+      flags: [
+        {
+          name: "replicas",
+          value: "N,N,N",
+          doc: "IDs of the nodes that should hold the replicas, preferred leader first"
+        },
+        {
+          name: "replication-factor",
+          alias: "r",
+          value: "N",
+          doc: "New replication factor of the whole topic. The nodes for new replicas are chosen for you"
+        },
+        {
+          name: "partition",
+          alias: "p",
+          value: "N",
+          doc: "Reassign only this partition",
+          fallback: "all partitions",
+          repeated: true
+        },
+        { name: "cancel", doc: "Cancel the reassignments in progress and restore the original replicas" },
+        JSON_OUTPUT,
+        ...CLUSTER
+      ],
+      examples: [
+        ["Move partition 0 to nodes 2, 3 and 4", "chronik-effect cluster reassign orders -p 0 --replicas 2,3,4"],
+        ["Give every partition three replicas", "chronik-effect cluster reassign orders --replication-factor 3"]
+      ],
       run: async (parsed) => (await import("./commands/ClusterMoves.ts")).reassign(parsed)
     },
     {
       name: "reset-partition",
-      doc: "Restart a partition with an empty log after all of its replicas are lost",
-      arguments: [{ name: "topic", doc: "the topic's name" }],
-      flags: [
-        ...CLUSTER,
-        { name: "partition", alias: "p", value: "N", doc: "The partition to reset" },
-        { name: "execute", doc: "Reset it; without this flag the command only shows what is lost" },
-        JSON_OUTPUT,
-        TIMEOUT
-      ],
+      doc: "Recreate a partition that has lost all replicas",
       notes: [
-        "A replica counts as lost if its node runs with a new disk, or is down and was removed with remove-node."
+        'The partition starts again with an empty log. A replica counts as lost if its node now runs with a new disk, or if its node is down and was removed with "cluster remove-node".'
       ],
+      arguments: [TOPIC],
+      flags: [
+        { name: "partition", alias: "p", value: "N", doc: "Partition to reset (required)" },
+        { name: "execute", doc: "Reset the partition. Without this flag, the command only shows what would be lost" },
+        JSON_OUTPUT,
+        ...CLUSTER
+      ],
+      examples: [["Preview a reset of partition 0", "chronik-effect cluster reset-partition orders -p 0"]],
       run: async (parsed) => (await import("./commands/ClusterReset.ts")).reset(parsed)
     },
     {
       name: "recover",
-      doc: "Turn the survivor of a lost majority into a cluster of one",
+      doc: "Turn a surviving node into a single-node cluster",
+      notes: [
+        "Use this only if a majority of the nodes is permanently lost. Stop one surviving node, and run this command on its host as the user that runs the broker. Do not run it on a second node. The other nodes can never rejoin with their old data."
+      ],
       flags: [
-        { name: "data-dir", value: "DIR", doc: "The data directory of the stopped node" },
-        { name: "execute", doc: "Change the directory; without it, only list what may be lost" },
+        { name: "data-dir", value: "DIR", doc: "Data directory of the stopped node (required)" },
+        {
+          name: "execute",
+          doc: "Change the data directory. Without this flag, the command only shows what may be lost"
+        },
         JSON_OUTPUT
       ],
-      notes: [
-        "Run it as the broker's user, on one node only. The former members can never join again with their old data."
-      ],
+      examples: [["Preview a recovery", "chronik-effect cluster recover --data-dir /var/lib/chronik"]],
       run: async (parsed) => (await import("./commands/ClusterRecover.ts")).recover(parsed)
     },
     {
       name: "conflict",
-      doc: "Print records that a node saved before it truncated them",
-      arguments: [{ name: "file", doc: "a file under conflicts/ or truncated/ in a data directory" }],
+      doc: "Print records that a node saved before truncating",
+      notes: ['Prints one JSON line per record, in the format that "produce --json" reads.'],
+      arguments: [{ name: "file", doc: "A file under conflicts/ or truncated/ in a data directory" }],
       flags: [],
-      notes: ['It prints one JSON line per record, as "produce --json" reads them.'],
+      examples: [
+        [
+          "Print the records in a saved file",
+          "chronik-effect cluster conflict conflicts/orders/0.120-135.1798192800000.log"
+        ]
+      ],
       run: async (parsed) => (await import("./commands/ClusterConflict.ts")).conflict(parsed)
     },
     {
       name: "dev",
-      doc: "Run a cluster of several processes from this terminal",
+      doc: "Run a local multi-node cluster for development",
+      notes: [
+        "Each node is a separate process. A node's peer port is its Kafka port plus 1000, and its admin port (with the web console) is its Kafka port plus 2000. With the default ports, the other commands find the cluster without flags.",
+        "Ctrl-C stops all nodes. The data is kept for the next start. The commands below inject faults into a running cluster."
+      ],
       flags: [
-        { name: "nodes", value: "N", doc: "How many nodes", fallback: "3" },
+        { name: "nodes", value: "N", doc: "Number of nodes, up to 9", fallback: "3" },
         DEV_DIRECTORY,
         {
           name: "kafka-port",
           value: "PORT",
-          doc: "Port of the first node; the others take the next ones",
+          doc: "Kafka port of node 1; the other nodes use the following ports",
           fallback: "9092"
         },
         {
           name: "set",
           value: "NAME=VALUE",
-          doc: "A broker config of all nodes, by Kafka's name; {node} in it is each one's number",
+          doc: "Set a Kafka broker config on all nodes. {node} is replaced with each node's ID",
           repeated: true
         }
       ],
-      notes: [
-        "Nodes talk to each other on ports that are 1000 higher, and to operators on ports that are 2000 higher.",
-        "Ctrl-C stops all; the data stays, and the next start goes on with it."
+      examples: [
+        ["Start three nodes", "chronik-effect cluster dev"],
+        [
+          "Start five nodes, each in its own rack",
+          "chronik-effect cluster dev --nodes 5 --set 'broker.rack=rack-{node}'"
+        ]
       ],
       subcommands: [
-        devOrder("kill", "Kill a node as a crash would"),
-        devOrder("pause", "Stop a node's process where it stands"),
-        devOrder("resume", "Let a paused node go on"),
-        devOrder("cut", "Take a node off the network between the nodes"),
-        devOrder("mend", "Put it back"),
-        devOrder("restart", "Stop a node in order, if it runs, and start it")
+        devOrder("kill", "Kill a node to simulate a crash (SIGKILL)", "Kill node 2"),
+        devOrder("pause", "Freeze a node's process (SIGSTOP)", "Pause node 2"),
+        devOrder("resume", "Resume a paused node (SIGCONT)", "Resume node 2"),
+        devOrder("cut", "Cut a node off from the others to simulate a network partition", "Isolate node 2"),
+        devOrder("mend", "Reconnect a node that was cut off", "Reconnect node 2"),
+        devOrder("restart", "Restart a node gracefully, or start a node that is down", "Restart node 2")
       ],
       run: async (parsed) => (await import("./commands/ClusterDev.ts")).dev(parsed)
     }

@@ -1,77 +1,111 @@
-/**
- * The commands that look into a node, through its admin port: what they are called, and where their code is.
- */
+/** Definitions of the commands that inspect a node through its admin port. */
 import type { Command, Flag } from "./args/Command.ts"
 import { JSON_OUTPUT } from "./ClientFlags.ts"
 
 const ADMIN: ReadonlyArray<Flag> = [
+  JSON_OUTPUT,
   {
     name: "admin",
     value: "HOST:PORT",
-    doc: "The admin port of a node; or CHRONIK_ADMIN",
-    fallback: "127.0.0.1:9094"
+    doc: "Address of a node's admin port",
+    fallback: '127.0.0.1:9094, or a node of the running "cluster dev"',
+    variable: "CHRONIK_ADMIN",
+    connection: true
   },
-  { name: "admin-key-file", value: "FILE", doc: "Where its key is, if it has one; or CHRONIK_ADMIN_KEY_FILE" },
+  {
+    name: "admin-key-file",
+    value: "FILE",
+    doc: "File with the admin token, if the node requires one",
+    variable: "CHRONIK_ADMIN_KEY_FILE",
+    connection: true
+  },
   {
     name: "tls-ca",
     value: "FILE",
-    doc: "Authorities of its certificate (PEM), for an address that begins with https://"
-  },
-  JSON_OUTPUT
+    doc: "PEM file with the CAs to trust if --admin starts with https://",
+    variable: "CHRONIK_TLS_CA",
+    connection: true
+  }
 ]
 
-const SEARCH: Flag = { name: "search", value: "TEXT", doc: "Only those with this in their name" }
+const search = (what: string): Flag => ({
+  name: "search",
+  value: "TEXT",
+  doc: `Show only ${what} whose name contains this text`
+})
 
 export const insight: ReadonlyArray<Command> = [
   {
     name: "trace",
-    doc: "Show where the time of requests went, stage by stage and node by node",
-    arguments: [{ name: "count", doc: "how many, 10 unless given; 1 for --last", optional: true }],
+    doc: "Show where requests spent their time, by stage and node",
+    arguments: [{ name: "count", doc: "Number of requests to show (default: 10, or 1 with --last)", optional: true }],
     flags: [
-      { name: "slowest", doc: "The slowest of the last hour; this is what it does by itself" },
-      { name: "last", doc: "The newest" },
-      { name: "failed", doc: "Those that were answered with an error" },
-      { name: "follow", alias: "f", doc: "Each one as it is answered" },
-      { name: "api", value: "NAME", doc: "Only this API of Kafka's: Produce, Fetch, JoinGroup" },
-      { name: "topic", value: "TOPIC", doc: "Only requests to this topic" },
-      { name: "since", value: "TIME", doc: "Only those of the last 30s, 5m, 1h" },
-      { name: "slower-than", value: "TIME", doc: "With --follow: only what took at least so long" },
-      { name: "one-node", doc: "Ask this node only, not all of the cluster" },
+      { name: "slowest", doc: "Show the slowest requests of the last hour (the default)" },
+      { name: "last", doc: "Show the most recent requests" },
+      { name: "failed", doc: "Show requests that returned an error" },
+      { name: "follow", alias: "f", doc: "Show each request as it completes" },
+      { name: "api", value: "NAME", doc: "Show only this Kafka API, such as Produce, Fetch or JoinGroup" },
+      { name: "topic", value: "TOPIC", doc: "Show only requests for this topic" },
+      { name: "since", value: "DURATION", doc: "Show only requests newer than this, such as 30s, 5m or 1h" },
+      { name: "slower-than", value: "DURATION", doc: "With --follow, show only requests that took at least this long" },
+      { name: "one-node", doc: "Query only the node at --admin, not the whole cluster" },
       ...ADMIN
+    ],
+    examples: [
+      ["Show the most recent produce request", "chronik-effect trace --last --api Produce"],
+      ["Watch for requests that take 100 ms or longer", "chronik-effect trace --follow --slower-than 100ms"]
     ],
     run: async (parsed) => (await import("./commands/Trace.ts")).trace(parsed)
   },
   {
     name: "top",
-    doc: "Watch a node: throughput, latency, partitions, lag, event loop and disk",
+    doc: "Watch a node's throughput, latency, lag and resource usage",
     flags: [
-      { name: "interval", value: "TIME", doc: "Between two looks", fallback: "1s" },
-      { name: "count", alias: "n", value: "N", doc: "End after so many looks" },
+      { name: "interval", value: "DURATION", doc: "Time between refreshes", fallback: "1s" },
+      { name: "count", alias: "n", value: "N", doc: "Exit after N refreshes" },
       ...ADMIN
     ],
+    examples: [["Refresh every five seconds", "chronik-effect top --interval 5s"]],
     run: async (parsed) => (await import("./commands/Top.ts")).top(parsed)
   },
   {
     name: "fibers",
-    doc: "Show the fibers of a node: who waits for what and since when, who died and of what",
-    flags: [SEARCH, { name: "limit", value: "N", doc: "How many", fallback: "40" }, ...ADMIN],
+    doc: "List a node's fibers (internal tasks) and their states",
+    notes: ["Shows what each fiber is waiting for, how long it has been waiting, and its last failure."],
+    flags: [
+      search("fibers"),
+      { name: "limit", value: "N", doc: "Maximum number of fibers to show", fallback: "40" },
+      ...ADMIN
+    ],
+    examples: [["Show the fibers that replicate to other nodes", "chronik-effect fibers --search replicator"]],
     run: async (parsed) => (await import("./commands/Inside.ts")).fibers(parsed)
   },
   {
     name: "metrics",
-    doc: "Print what a node counts",
-    flags: [SEARCH, ...ADMIN],
+    doc: "Print a node's metrics",
+    flags: [search("metrics"), ...ADMIN],
+    examples: [["Show the request metrics", "chronik-effect metrics --search request"]],
     run: async (parsed) => (await import("./commands/Inside.ts")).metrics(parsed)
   },
   {
     name: "events",
-    doc: "Follow what happens: leader changes, rebalances, slow requests, restarts",
+    doc: "Follow events such as leader changes and group rebalances",
     flags: [
-      { name: "last", value: "N", doc: "So many of before first", fallback: "20" },
-      { name: "follow", alias: "f", doc: "--no-follow ends there" },
-      { name: "kind", value: "KIND", doc: "Only these: leader-changed, rebalanced, slow-request", repeated: true },
+      { name: "last", value: "N", doc: "Start with the N most recent events", fallback: "20" },
+      {
+        name: "follow",
+        alias: "f",
+        doc: "Keep printing new events (the default). Use --no-follow to exit after the recent events"
+      },
+      {
+        name: "kind",
+        value: "KIND",
+        doc: "Show only this kind of event, such as leader-changed, rebalanced or slow-request",
+        repeated: true
+      },
       ...ADMIN
     ],
+    examples: [["Print recent leader changes and exit", "chronik-effect events --kind leader-changed --no-follow"]],
     run: async (parsed) => (await import("./commands/Inside.ts")).events(parsed)
   }
 ]

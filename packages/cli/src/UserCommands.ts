@@ -1,58 +1,78 @@
-/** `user` and `cert`: who can log in, and what they and the brokers show each other. */
+/** Definitions of the `user` and `cert` commands. */
 import type { Command, Flag } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT, TIMEOUT } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
 
-const NEW_PASSWORD: ReadonlyArray<Flag> = [
+const SET_PASSWORD: ReadonlyArray<Flag> = [
   {
     name: "new-password-file",
     value: "FILE",
-    doc: "The new password, and nothing else; without it the password is asked for"
+    doc: "File that contains the new password. Without this flag, the command prompts for it"
   },
-  { name: "iterations", value: "N", doc: "How dear a guess is, from 4096 to 16384", fallback: "8192" }
+  {
+    name: "iterations",
+    value: "N",
+    doc: "SCRAM iteration count, from 4096 to 16384. Higher values slow down password guessing",
+    fallback: "8192"
+  },
+  {
+    name: "data-dir",
+    value: "DIR",
+    doc: "Write the credentials into this broker data directory instead of connecting. Works before the broker's first start and while it runs"
+  },
+  ...CLUSTER
 ]
 
-const DATA_DIR: Flag = {
-  name: "data-dir",
-  value: "DIR",
-  doc: "On the broker's own machine: put the user into its data directory, before its first start or while it runs"
-}
-
-const NAME = [{ name: "user", doc: "the user's name" }] as const
+const NAME = [{ name: "user", doc: "User name" }] as const
 
 export const user: Command = {
   name: "user",
-  doc: "Say who can log in, where clients have to",
+  doc: "Manage SASL users and their passwords",
   flags: [],
+  examples: [["Add a user", "chronik-effect user add alice"]],
   subcommands: [
     {
       name: "add",
-      doc: "Add a user, who can log in by SCRAM and PLAIN",
-      arguments: NAME,
-      flags: [...NEW_PASSWORD, DATA_DIR, ...CLUSTER, TIMEOUT],
+      doc: "Add a user who can authenticate with SCRAM or PLAIN",
       notes: [
-        "The first user of a cluster cannot be added by somebody who logs in: add him with --data-dir.",
-        "A password is never an argument: every user of a machine sees those."
+        "Add a cluster's first user with --data-dir, because no user can authenticate yet.",
+        "The password cannot be passed as an argument, because other users of the host can see arguments."
+      ],
+      arguments: NAME,
+      flags: SET_PASSWORD,
+      examples: [
+        ["Add the first user, on the broker's host", "chronik-effect user add admin --data-dir /var/lib/chronik"],
+        ["Authenticate as admin and add alice", "chronik-effect user add alice --user admin"]
       ],
       run: async (parsed) => (await import("./commands/User.ts")).add(parsed)
     },
     {
       name: "passwd",
-      doc: "Give a user another password; connections with the old one end",
+      doc: "Change a user's password",
+      notes: ["The broker closes connections that authenticated with the old password."],
       arguments: NAME,
-      flags: [...NEW_PASSWORD, DATA_DIR, ...CLUSTER, TIMEOUT],
+      flags: SET_PASSWORD,
+      examples: [
+        [
+          "Read the new password from a file",
+          "chronik-effect user passwd alice --new-password-file alice.txt --user admin"
+        ]
+      ],
       run: async (parsed) => (await import("./commands/User.ts")).changePassword(parsed)
     },
     {
       name: "list",
+      synonym: "ls",
       doc: "List users",
-      flags: [...CLUSTER, JSON_OUTPUT, TIMEOUT],
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["Authenticate as admin and list all users", "chronik-effect user list --user admin"]],
       run: async (parsed) => (await import("./commands/User.ts")).list(parsed)
     },
     {
       name: "remove",
-      doc: "Remove a user; connections of his end",
+      doc: "Remove a user and close their connections",
       arguments: NAME,
-      flags: [...CLUSTER, TIMEOUT],
+      flags: CLUSTER,
+      examples: [["Authenticate as admin and remove alice", "chronik-effect user remove alice --user admin"]],
       run: async (parsed) => (await import("./commands/User.ts")).remove(parsed)
     }
   ]
@@ -60,19 +80,28 @@ export const user: Command = {
 
 export const cert: Command = {
   name: "cert",
-  doc: "Certificates to try TLS out",
+  doc: "Create TLS certificates for development",
   flags: [],
+  examples: [["Create a CA and a broker certificate for localhost", "chronik-effect cert dev"]],
   subcommands: [
     {
       name: "dev",
-      doc: "Make a throw-away authority, and certificates of a broker and of clients",
+      doc: "Create a throwaway CA with broker and client certificates",
+      notes: ["The CA's private key is discarded, so no further certificates can be signed."],
       flags: [
-        { name: "dir", value: "DIR", doc: "Where they are written", fallback: "certificates" },
-        { name: "name", value: "HOST", doc: "A name or address of the broker, besides localhost", repeated: true },
-        { name: "client", value: "NAME", doc: "A client that is to have a certificate", repeated: true },
-        { name: "days", value: "N", doc: "How long they are valid", fallback: "30" }
+        { name: "dir", value: "DIR", doc: "Output directory", fallback: "certificates" },
+        {
+          name: "name",
+          value: "HOST",
+          doc: "Host name or IP address of the broker, in addition to localhost",
+          repeated: true
+        },
+        { name: "client", value: "NAME", doc: "Also create a client certificate with this name", repeated: true },
+        { name: "days", value: "N", doc: "Number of days that the certificates are valid", fallback: "30" }
       ],
-      notes: ["The authority's key is thrown away: it signs nothing more."],
+      examples: [
+        ["Create certificates for a broker and one client", "chronik-effect cert dev --name kafka.test --client alice"]
+      ],
       run: async (parsed) => (await import("./commands/Cert.ts")).dev(parsed)
     }
   ]

@@ -11,7 +11,10 @@ import { didYouMean } from "./Suggest.ts"
 
 export interface Flag {
   readonly name: string
+  /** The one-letter short form. */
   readonly alias?: string
+  /** A second long name. `Parsed` has its values under `name`. */
+  readonly synonym?: string
   /** The value's placeholder in the help. A flag without one is a switch. */
   readonly value?: string
   readonly doc: string
@@ -19,18 +22,31 @@ export interface Flag {
   readonly fallback?: string
   /** Whether the flag may be given more than once. */
   readonly repeated?: boolean
+  /** The environment variable that the command reads if the flag is absent, as shown in the help. */
+  readonly variable?: string
+  /** Whether the help lists the flag under "Connection flags", after the command's own flags. */
+  readonly connection?: boolean
 }
 
 export interface Argument {
   readonly name: string
   readonly doc: string
   readonly optional?: boolean
+  /** Whether the argument accepts several values. Only the last argument may. */
+  readonly repeated?: boolean
 }
+
+/** A description and the shell command line that it describes. */
+export type Example = readonly [doc: string, line: string]
 
 export interface Command {
   readonly name: string
+  /** A second name, such as `ls` for `list`. */
+  readonly synonym?: string
+  /** The one-line summary. */
   readonly doc: string
   readonly flags: ReadonlyArray<Flag>
+  readonly examples: readonly [Example, ...Array<Example>]
   readonly arguments?: ReadonlyArray<Argument>
   readonly subcommands?: ReadonlyArray<Command>
   /** Paragraphs that follow the usage line in the help. */
@@ -51,6 +67,15 @@ export interface Parsed {
 
 export const HELP: Flag = { name: "help", alias: "h", doc: "Show this help" }
 
+/** Yields `command` and every command below it, each with its path. */
+export function* commandsOf(
+  command: Command,
+  path: ReadonlyArray<string> = []
+): Generator<readonly [path: ReadonlyArray<string>, command: Command]> {
+  yield [path, command]
+  for (const sub of command.subcommands ?? []) yield* commandsOf(sub, [...path, sub.name])
+}
+
 const spelled = (path: ReadonlyArray<string>): string => ["chronik-effect", ...path].join(" ")
 
 /** Follows the leading words into subcommands. The remaining words are flags and arguments. */
@@ -59,15 +84,16 @@ function descend(root: Command, words: ReadonlyArray<string>): { command: Comman
   const path: Array<string> = []
   for (const word of words) {
     if (command.subcommands === undefined || word.startsWith("-")) break
-    const next = command.subcommands.find((sub) => sub.name === word)
+    const next = command.subcommands.find((sub) => sub.name === word || sub.synonym === word)
     if (next === undefined) {
       const names = command.subcommands.map((sub) => sub.name)
       throw usage(
-        `"${spelled(path)}" has no command "${word}".${didYouMean(word, names)} Available commands: ` + `${names.join(", ")}. See "${spelled([...path, "--help"])}".`
+        `"${spelled(path)}" has no command "${word}".${didYouMean(word, names)} Available commands: ` +
+          `${names.join(", ")}. See "${spelled([...path, "--help"])}".`
       )
     }
     command = next
-    path.push(word)
+    path.push(next.name)
   }
   return { command, path }
 }
@@ -79,7 +105,7 @@ function flagOf(command: Command, path: ReadonlyArray<string>, word: string): { 
     if (flag !== undefined) return { flag, negated: false }
   } else {
     const name = word.slice(2)
-    const flag = all.find((known) => known.name === name)
+    const flag = all.find((known) => known.name === name || known.synonym === name)
     if (flag !== undefined) return { flag, negated: false }
     const switched = name.startsWith("no-")
       ? all.find((known) => known.name === name.slice(3) && known.value === undefined)
@@ -88,17 +114,16 @@ function flagOf(command: Command, path: ReadonlyArray<string>, word: string): { 
   }
   const names = all.map((known) => known.name)
   const suggestion = didYouMean(word.replace(/^-+/, ""), names, "--")
-  throw usage(
-    `"${spelled(path)}" has no flag "${word}".${suggestion} See "${spelled([...path, "--help"])}".`
-  )
+  throw usage(`"${spelled(path)}" has no flag "${word}".${suggestion} See "${spelled([...path, "--help"])}".`)
 }
 
 function checkArguments(command: Command, path: ReadonlyArray<string>, given: ReadonlyArray<string>): void {
   const wanted = command.arguments ?? []
-  if (given.length > wanted.length) {
+  if (given.length > wanted.length && wanted.at(-1)?.repeated !== true) {
     const what = wanted.length === 0 ? "takes no arguments" : `takes ${wanted.map((a) => `<${a.name}>`).join(" ")}`
     throw usage(
-      `Unexpected argument "${given[wanted.length]}": "${spelled(path)}" ${what}. Flags start with "--". See ` + `"${spelled([...path, "--help"])}".`
+      `Unexpected argument "${given[wanted.length]}": "${spelled(path)}" ${what}. Flags start with "--". See ` +
+        `"${spelled([...path, "--help"])}".`
     )
   }
   const missing = wanted.find((argument, i) => argument.optional !== true && i >= given.length)

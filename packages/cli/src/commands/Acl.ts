@@ -41,6 +41,7 @@ const FLAGS: ReadonlyArray<readonly [flag: string, type: ResourceType]> = [
   ["group", ResourceType.GROUP],
   ["transactional-id", ResourceType.TRANSACTIONAL_ID],
   ["token", ResourceType.DELEGATION_TOKEN],
+  ["user-principal", ResourceType.USER],
   ["user", ResourceType.USER]
 ]
 
@@ -53,13 +54,15 @@ const patternOf = (resourceType: ResourceType, text: string): Resource => {
   }
 }
 
-/** `--user` also names the login. A user as a resource is a principal or a pattern: `User:alice`, `*`. */
+/** Whether a flag's value names a resource. `--user` names the SASL user, unless its value is a principal or a pattern. */
 const isResource = (flag: string, text: string): boolean => flag !== "user" || /:|\*$/.test(text)
 
 function withLogin(parsed: Parsed): Parsed {
   const logins = (parsed.flags.get("user") ?? []).filter((text) => !isResource("user", text))
   if (logins.length > 1) {
-    throw usage(`--user names two logins: leave one out. For a user as a resource, write --user User:${logins[1]}.`)
+    throw usage(
+      `--user is given twice, but the command can authenticate as only one user. To name a user as a resource, use --user-principal User:${logins[1]}.`
+    )
   }
   return { ...parsed, flags: new Map(parsed.flags).set("user", logins) }
 }
@@ -71,7 +74,8 @@ function resourcesOf(parsed: Parsed): ReadonlyArray<Resource> {
       .filter((text) => isResource(flag, text))
       .map((text) => {
         if (text === "") throw usage(`--${flag} is empty. Give a name, a prefix such as orders-*, or * for all.`)
-        return patternOf(type, text)
+        const isBareUser = flag === "user-principal" && !isResource("user", text)
+        return patternOf(type, isBareUser ? `${USER}:${text}` : text)
       })
   )
   return switched(parsed, "cluster") ? [...named, patternOf(ResourceType.CLUSTER, CLUSTER_NAME)] : named
@@ -89,7 +93,9 @@ function operationsOfText(text: string): ReadonlyArray<Operation> {
     const found = codeOf(Operation, word.trim())
     if (found === undefined || found <= Operation.ANY) {
       const names = Object.keys(Operation).filter((name) => Operation[name as keyof typeof Operation] > Operation.ANY)
-      throw usage(`"${word}" is not an operation. Valid operations: ${names.join(", ").toLowerCase().replaceAll("_", "-")}.`)
+      throw usage(
+        `"${word}" is not an operation. Valid operations: ${names.join(", ").toLowerCase().replaceAll("_", "-")}.`
+      )
     }
     return found
   })
@@ -102,7 +108,8 @@ function checkFits(operations: ReadonlyArray<Operation>, resources: ReadonlyArra
     if (operations.some((operation) => operation === Operation.ALL || possible.includes(operation))) continue
     const wanted = operations.map((operation) => wordOf(Operation, operation)).join(", ")
     throw usage(
-      `A ${wordOf(ResourceType, resourceType)} does not support ${wanted}. It supports: ` + `${possible.map((one) => wordOf(Operation, one)).join(", ")}.`
+      `A ${wordOf(ResourceType, resourceType)} does not support ${wanted}. It supports: ` +
+        `${possible.map((one) => wordOf(Operation, one)).join(", ")}.`
     )
   }
 }
@@ -206,7 +213,10 @@ const reason = (rule: Rule): string => {
     case "Acl": {
       const { principal, operation, host, resourceName, patternType, permission } = rule.acl
       const where = patternType === PatternType.PREFIXED ? `${resourceName}*` : resourceName
-      return `an ACL ${permission === Permission.DENY ? "denies" : "allows"} ${wordOf(Operation, operation)} on ` + `${where} for ${principal} from host ${host}.`
+      return (
+        `an ACL ${permission === Permission.DENY ? "denies" : "allows"} ${wordOf(Operation, operation)} on ` +
+        `${where} for ${principal} from host ${host}.`
+      )
     }
   }
 }

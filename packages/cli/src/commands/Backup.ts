@@ -1,5 +1,5 @@
 /** `backup` and `restore`: flags, the summary, and advice after a failure. The implementation is in `../backup`. */
-import { plural } from "../render/plural.ts"
+
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { backUp } from "../backup/Backup.ts"
@@ -8,6 +8,7 @@ import { countRecords, restoreTopics } from "../backup/Restore.ts"
 import type { RestoreOptions } from "../backup/RestorePlan.ts"
 import { completeManifest, verifyTopics } from "../backup/Verify.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { plural } from "../render/plural.ts"
 import { print, switched } from "./Flags.ts"
 import { optionalInt, pairs } from "./Topic.ts"
 import { withClient } from "./WithClient.ts"

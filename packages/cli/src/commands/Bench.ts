@@ -2,7 +2,7 @@
  * `bench`: reads the plan, prepares the topic, runs, reads the records back and reports. The exit code is 1 if a
  * request failed or a record fails verification.
  */
-import { plural } from "../render/plural.ts"
+
 import { randomBytes } from "node:crypto"
 import { writeFileSync } from "node:fs"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
@@ -18,6 +18,7 @@ import * as Modes from "../bench/Modes.ts"
 import { type Mode, type Plan, readPlan } from "../bench/Plan.ts"
 import { complaints, isSound, type ModeResult, renderProgress, renderResults, toCsv, toJson } from "../bench/Report.ts"
 import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
+import { plural } from "../render/plural.ts"
 import { VERSION } from "../Version.ts"
 import { bootstrapOf, withClient } from "./WithClient.ts"
 
@@ -87,7 +88,10 @@ const measure = (
       return started
     }
     yield* Effect.addFinalizer(() => Effect.sync(() => clearInterval(timer)))
-    tell(`${mode}: ${plural(plan.concurrency, "connection")}, topic ${ground.topic}, ` + `${plural(ground.startOffsets.length, "partition")}`)
+    tell(
+      `${mode}: ${plural(plan.concurrency, "connection")}, topic ${ground.topic}, ` +
+        `${plural(ground.startOffsets.length, "partition")}`
+    )
     // A separate scope closes the run's connections before the records are read back.
     yield* Effect.scoped(RUN[mode]({ ground, plan, ledger, startMeter }))
     clearInterval(timer)

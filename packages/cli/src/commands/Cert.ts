@@ -2,12 +2,13 @@
  * `cert dev`: creates a throwaway CA and certificates signed by it, for trying out TLS in development. The CA's private
  * key is discarded immediately, so no further certificates can be signed.
  */
-import { plural } from "../render/plural.ts"
+
 import { existsSync, mkdirSync, writeFileSync } from "node:fs"
 import { isIP } from "node:net"
 import { join } from "node:path"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
 import { print } from "./Flags.ts"
 
@@ -30,7 +31,9 @@ export async function dev(parsed: Parsed): Promise<number> {
   const wrong = clients.find((client) => !/^[\w.@-]+$/.test(client))
   if (wrong !== undefined) throw usage(`--client may contain only letters, digits and ._@-, but is "${wrong}".`)
   if (existsSync(join(directory, "ca.pem"))) {
-    throw new CliFailure(`${directory} already contains certificates. Remove it, or choose another directory with --dir.`)
+    throw new CliFailure(
+      `${directory} already contains certificates. Remove it, or choose another directory with --dir.`
+    )
   }
   const wanted: ReadonlyArray<Wanted> = [
     { file: "broker.pem", subject: `CN=${names.at(-1)}`, names },
@@ -42,7 +45,8 @@ export async function dev(parsed: Parsed): Promise<number> {
     writeFileSync(join(directory, file), text, { mode: file === "ca.pem" ? 0o644 : 0o600 })
   print(
     [
-      `Created a CA certificate (ca.pem) and these certificates with private keys in ${directory}: ` + `${wanted.map(({ file }) => file).join(", ")}.`,
+      `Created a CA certificate (ca.pem) and these certificates with private keys in ${directory}: ` +
+        `${wanted.map(({ file }) => file).join(", ")}.`,
       `They are valid for ${plural(days, "day")}. The broker certificate covers ${names.join(", ")}.`,
       "",
       `chronik-effect serve --listener clients=127.0.0.1:9092,protocol=SSL --tls-cert ${join(directory, "broker.pem")}`,

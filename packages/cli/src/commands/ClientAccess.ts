@@ -55,9 +55,7 @@ export async function accessOf(parsed: Parsed): Promise<ClientAccess> {
 async function loginOf(user: string, parsed: Parsed, inFile: ClientLogin | undefined): Promise<ClientLogin> {
   const file = given(parsed, "password-file", "CHRONIK_PASSWORD_FILE")
   const password =
-    file === undefined
-      ? await askPassword(`Password for ${user}`, "Use --password-file.")
-      : passwordIn(file)
+    file === undefined ? await askPassword(`Password for ${user}`, "Use --password-file.") : passwordIn(file)
   return { user, password, ...(inFile?.mechanism === undefined ? {} : { mechanism: inFile.mechanism }) }
 }
 
@@ -71,9 +69,7 @@ const jaasField = (text: string, name: string): string | undefined => {
 }
 
 function accessIn(path: string): ClientAccess {
-  const all = new Map(
-    parseProperties(readText(path, "--command-config file")).map(({ name, value }) => [name, value])
-  )
+  const all = new Map(parseProperties(readText(path, "--command-config file")).map(({ name, value }) => [name, value]))
   const protocol = all.get("security.protocol") ?? "PLAINTEXT"
   const jaas = all.get("sasl.jaas.config") ?? ""
   const [user, password] = [jaasField(jaas, "username"), jaasField(jaas, "password")]

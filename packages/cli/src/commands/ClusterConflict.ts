@@ -1,5 +1,5 @@
 /** `cluster conflict`: prints a file of saved records (`server/replication/SavedFiles`) as the lines that `produce --json` reads. */
-import { plural } from "../render/plural.ts"
+
 import { type FileHandle, open } from "node:fs/promises"
 import { basename, dirname, resolve } from "node:path"
 import { HEADER_BYTES, isTransactional, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -8,6 +8,7 @@ import { clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import { recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { plural } from "../render/plural.ts"
 import { writeRecords } from "./RecordOutput.ts"
 
 const NAME = /^(\d+)\.(\d+)-\d+\.\d+\.log$/
@@ -36,7 +37,9 @@ export async function conflict(parsed: Parsed): Promise<number> {
     await file.close()
   }
   if (transactional > 0) {
-    process.stderr.write(`The output includes ${plural(transactional, "transactional record")}, which may have been aborted.\n`)
+    process.stderr.write(
+      `The output includes ${plural(transactional, "transactional record")}, which may have been aborted.\n`
+    )
   }
   return 0
 }

@@ -4,7 +4,7 @@
  * This module handles the terminal: status lines, keys and Ctrl-C. `dev/DevCluster` manages the processes, and commands
  * from other terminals arrive through `dev/DevControl`.
  */
-import { plural } from "../render/plural.ts"
+
 import { mkdirSync } from "node:fs"
 import { resolve } from "node:path"
 import type { Parsed } from "../args/Command.ts"
@@ -13,6 +13,7 @@ import { DevCluster, PORT_MAX } from "../dev/DevCluster.ts"
 import { type Action, giveOrder, listenForOrders } from "../dev/DevControl.ts"
 import type { DevNode } from "../dev/DevNode.ts"
 import { paintFor } from "../render/paint.ts"
+import { plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
 import { print } from "./Flags.ts"
 import { watchStarter } from "./Starter.ts"
@@ -44,7 +45,9 @@ export async function dev(parsed: Parsed): Promise<number> {
   const cluster = new DevCluster({ nodes, kafkaPort, directory, set: parsed.flags.get("set") ?? [], tell })
   const orders = await listenForOrders(directory, cluster.carry)
   if (orders === undefined) {
-    throw new CliFailure(`A cluster is already running in ${directory}. Stop it, or choose another directory with --data-dir.`)
+    throw new CliFailure(
+      `A cluster is already running in ${directory}. Stop it, or choose another directory with --data-dir.`
+    )
   }
   const stopped = untilStopped(cluster)
   print(`Starting ${plural(nodes, "node")}. Data and logs are in ${directory}`)
@@ -129,7 +132,10 @@ export async function order(parsed: Parsed): Promise<number> {
   const directory = directoryOf(parsed)
   const answer = await giveOrder(directory, { action, node })
   if (answer === undefined) {
-    throw usage(`No cluster is running in ${directory}. Start one with "chronik-effect cluster dev", or pass the ` + "--data-dir of the running cluster.")
+    throw usage(
+      `No cluster is running in ${directory}. Start one with "chronik-effect cluster dev", or pass the ` +
+        "--data-dir of the running cluster."
+    )
   }
   if (!answer.done) throw new CliFailure(answer.sentence)
   print(answer.sentence)

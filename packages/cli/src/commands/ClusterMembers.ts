@@ -61,12 +61,12 @@ export async function addNode(parsed: Parsed): Promise<number> {
   const shared = isThere && switched(parsed, "spread") ? await withClient(parsed, shareOut) : undefined
   return tell(parsed, node, isThere, [
     `Node ${node} has joined the cluster. ${shared ?? ITS_SHARE}`,
-    `Node ${node} will join the cluster once it is running. Start it with --node-id ${node} and two --peer ` + "flags: its own address and the address of an existing node."
+    `Node ${node} will join the cluster once it is running. Start it with --node-id ${node} and two --peer ` +
+      "flags: its own address and the address of an existing node."
   ])
 }
 
-const ITS_SHARE =
-  'New topics will use it. To move existing replicas to it, run "cluster rebalance --spread".'
+const ITS_SHARE = 'New topics will use it. To move existing replicas to it, run "cluster rebalance --spread".'
 
 const shareOut = (client: KafkaClient) =>
   Effect.gen(function* () {
@@ -96,7 +96,8 @@ export async function removeNode(parsed: Parsed): Promise<number> {
   )
   return tell(parsed, node, isGone, [
     `Node ${node} has left the cluster, and its process will exit.`,
-    stuck ?? `Node ${node} is leaving: its replicas are still being reassigned to other nodes. "cluster status" shows the progress.`
+    stuck ??
+      `Node ${node} is leaving: its replicas are still being reassigned to other nodes. "cluster status" shows the progress.`
   ])
 }
 

@@ -1,13 +1,14 @@
 /**
  * `cluster rebalance | reassign`: partition leadership and replica placement, for any Kafka-compatible cluster.
  */
-import { nodeList, plural } from "../render/plural.ts"
+
 import { findTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import * as ClusterAdmin from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import { factorProblem } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
+import { nodeList, plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
 import { print, switched } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
@@ -52,9 +53,7 @@ export async function reassign(parsed: Parsed): Promise<number> {
   const text = parsed.flags.get("replicas")?.[0]
   const factor = parsed.flags.get("replication-factor")?.[0]
   if ([text !== undefined, factor !== undefined, cancel].filter((said) => said).length !== 1) {
-    throw usage(
-      "Specify exactly one of --replicas (such as 1,2,3), --replication-factor and --cancel."
-    )
+    throw usage("Specify exactly one of --replicas (such as 1,2,3), --replication-factor and --cancel.")
   }
   if (factor !== undefined)
     return resize(parsed, topic, readInt(factor, "--replication-factor", 1, FACTOR_MAX, "a number of replicas"))
@@ -72,7 +71,11 @@ export async function reassign(parsed: Parsed): Promise<number> {
     })
   )
   const what = wanted.length === 0 ? topic : wanted.map((partition) => `${topic}-${partition}`).join(", ")
-  return tell(parsed, refused, cancel ? sayCancelled(topic, cancelled) : `Reassigning ${what} to ${nodeList(replicas ?? [])}.`)
+  return tell(
+    parsed,
+    refused,
+    cancel ? sayCancelled(topic, cancelled) : `Reassigning ${what} to ${nodeList(replicas ?? [])}.`
+  )
 }
 
 const sayCancelled = (topic: string, partitions: ReadonlyArray<number>): string =>
@@ -82,7 +85,8 @@ const sayCancelled = (topic: string, partitions: ReadonlyArray<number>): string 
 
 /** Changes the replication factor. Existing replicas stay; new ones go to the nodes that have the fewest. */
 async function resize(parsed: Parsed, topic: string, factor: number): Promise<number> {
-  if (parsed.flags.has("partition")) throw usage("--replication-factor applies to the whole topic and cannot be combined with --partition.")
+  if (parsed.flags.has("partition"))
+    throw usage("--replication-factor applies to the whole topic and cannot be combined with --partition.")
   const { moves, refused } = await withClient(parsed, (client) =>
     Effect.gen(function* () {
       yield* findTopic(client, topic)
@@ -91,5 +95,9 @@ async function resize(parsed: Parsed, topic: string, factor: number): Promise<nu
       return yield* ClusterAdmin.spreadReplicas(client, { topic, factor })
     })
   )
-  return tell(parsed, refused, moves.length === 0 ? `${topic} already has replication factor ${factor}.` : sayMoves(moves.length))
+  return tell(
+    parsed,
+    refused,
+    moves.length === 0 ? `${topic} already has replication factor ${factor}.` : sayMoves(moves.length)
+  )
 }

@@ -56,8 +56,10 @@ export function recoveryText({ node, outcome, clusterId, removedNodes, partition
       ? ['Transactions can be left open: check with "transaction find-hanging" afterwards.']
       : []),
     outcome === "planned"
-      ? `Nothing was changed. If the other nodes are lost for good, add --execute to make node ${node} a ` + `single-node cluster.${removed}`
-      : `Node ${node} is now a single-node cluster with the new ID ${clusterId}.${removed}\nStart it with its ` + `own address as the only --peer. Other nodes can join with empty data directories ("cluster add-node").`
+      ? `Nothing was changed. If the other nodes are lost for good, add --execute to make node ${node} a ` +
+        `single-node cluster.${removed}`
+      : `Node ${node} is now a single-node cluster with the new ID ${clusterId}.${removed}\nStart it with its ` +
+        `own address as the only --peer. Other nodes can join with empty data directories ("cluster add-node").`
   ].join("\n")
 }
 

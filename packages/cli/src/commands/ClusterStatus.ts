@@ -1,7 +1,7 @@
 /**
  * `cluster status`: shows the nodes, the controller and any problems of a Kafka-compatible cluster.
  */
-import { nodeList } from "../render/plural.ts"
+
 import { type Move, openListeners } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import {
   type ClusterHealth,
@@ -12,12 +12,14 @@ import {
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED } from "../CliFailure.ts"
+import { nodeList } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { print, switched } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 export const NO_CONTROLLER =
-  "There is no controller: a majority of the voting nodes cannot reach each other. This status is the last " + "known state."
+  "There is no controller: a majority of the voting nodes cannot reach each other. This status is the last " +
+  "known state."
 /** The number of lines shown per kind of problem. The rest are only counted. */
 const SHOWN_MAX = 20
 /** The lowest replication factor whose majority survives the loss of one replica. */
@@ -73,7 +75,8 @@ function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
     nodes.length < REPLICAS_MIN ? 0 : partitions.filter((one) => one.replicas.length < REPLICAS_MIN).length
   return [
     ...(controller < 0 ? [NO_CONTROLLER] : []),
-    `Topics: ${topics}, partitions: ${partitions.length}; ${leaderless.length} without a leader, ` + `${behind.length} under-replicated, ${rejecting.length} rejecting writes`,
+    `Topics: ${topics}, partitions: ${partitions.length}; ${leaderless.length} without a leader, ` +
+      `${behind.length} under-replicated, ${rejecting.length} rejecting writes`,
     ...some(problems, describeProblem),
     ...some(rejecting, (partition) => `${nameOf(partition)}  ${rejectionOf(partition)}`),
     ...some(behind, (partition) => `${nameOf(partition)}  out of sync on ${nodeList(partition.behind)}`),
@@ -86,7 +89,8 @@ function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
     ...(unchecked.length === 0
       ? []
       : [
-          `The disks and replicas of ${nodeList(unchecked)} were not checked, because that needs the ` + "DescribeConfigs permission on the cluster."
+          `The disks and replicas of ${nodeList(unchecked)} were not checked, because that needs the ` +
+            "DescribeConfigs permission on the cluster."
         ])
   ]
 }

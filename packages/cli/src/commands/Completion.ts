@@ -1,20 +1,14 @@
 /**
  * `completion`: generates shell completion scripts from the command definitions, so that they stay up to date.
  */
-import { type Command, type Flag, HELP, type Parsed } from "../args/Command.ts"
+import { type Command, commandsOf, type Flag, HELP, type Parsed } from "../args/Command.ts"
 import { readChoice } from "../settings/Setting.ts"
-
-/** Yields every command with its full name, such as `topic create`. */
-function* commandsOf(command: Command, path: ReadonlyArray<string> = []): Generator<readonly [string, Command]> {
-  yield [path.join(" "), command]
-  for (const sub of command.subcommands ?? []) yield* commandsOf(sub, [...path, sub.name])
-}
 
 const flagsOf = (command: Command): ReadonlyArray<Flag> => [...command.flags, HELP]
 const takesFile = ({ value }: Flag): boolean => value === "FILE" || value === "DIR"
 
 const bash = (root: Command): string => {
-  const all = [...commandsOf(root)]
+  const all = Array.from(commandsOf(root), ([path, command]) => [path.join(" "), command] as const)
   const groups = all.filter(([, { subcommands }]) => subcommands !== undefined).map(([path]) => path)
   const words = all.map(([path, command]) => {
     const subs = (command.subcommands ?? []).map(({ name }) => name)
@@ -49,8 +43,7 @@ const quoted = (text: string): string => `'${text.replaceAll("\\", "\\\\").repla
 
 const fish = (root: Command): string => {
   const lines = ["complete -c chronik-effect -f"]
-  for (const [path, command] of commandsOf(root)) {
-    const words = path === "" ? [] : path.split(" ")
+  for (const [words, command] of commandsOf(root)) {
     const seen = words.map((word) => `__fish_seen_subcommand_from ${word}`)
     const names = (command.subcommands ?? []).map(({ name }) => name)
     const here = [...seen, ...(names.length === 0 ? [] : [`not __fish_seen_subcommand_from ${names.join(" ")}`])].join(

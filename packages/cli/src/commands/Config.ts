@@ -105,8 +105,7 @@ function changesOf(parsed: Parsed, flag: "set" | "unset"): ReadonlyArray<ConfigA
   if (flag === "unset") return texts.map((name) => ({ _tag: "Unset", name: name.trim() }))
   return texts.map((text) => {
     const equals = text.indexOf("=")
-    if (equals <= 0)
-      throw usage(`--set must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
+    if (equals <= 0) throw usage(`--set must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
     const name = text.slice(0, equals).trim()
     return { _tag: "Set", name, value: plainAmount(name, text.slice(equals + 1).trim()) }
   })

@@ -2,7 +2,7 @@
  * `consume`: prints a topic's records to stdout, up to the current end or continuously. It reads on its own, or as a
  * member of a consumer group that assigns partitions and stores offsets.
  */
-import { plural } from "../render/plural.ts"
+
 import { randomUUID } from "node:crypto"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
@@ -15,6 +15,7 @@ import { firstOffset, type StartAt } from "@chronik-effect/server/client/kafka/T
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
 import { switched } from "./Flags.ts"
 import { type OutputForm, writeRecords } from "./RecordOutput.ts"
@@ -205,7 +206,11 @@ export async function consume(parsed: Parsed): Promise<number> {
       const { partitions } = yield* Admin.findTopic(client, topic)
       const numbers = partitions.map(({ partitionIndex }) => partitionIndex)
       if (only !== undefined && !numbers.includes(only)) {
-        return yield* Effect.fail(usage(`Topic ${topic} has no partition ${only}: it has ${plural(numbers.length, "partition")}, numbered from 0.`))
+        return yield* Effect.fail(
+          usage(
+            `Topic ${topic} has no partition ${only}: it has ${plural(numbers.length, "partition")}, numbered from 0.`
+          )
+        )
       }
       const read = only === undefined ? numbers : [only]
       const ends = follow

@@ -3,7 +3,7 @@
  *
  * It changes nothing unless `--write` is given, and then deletes the topic that it created.
  */
-import { plural } from "../render/plural.ts"
+
 import { readFileSync } from "node:fs"
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
@@ -17,6 +17,7 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED, usage } from "../CliFailure.ts"
 import { paintFor } from "../render/paint.ts"
+import { plural } from "../render/plural.ts"
 import { describeProblem, NO_CONTROLLER } from "./ClusterStatus.ts"
 import { print, switched } from "./Flags.ts"
 import { bootstrapOf, withClient } from "./WithClient.ts"
@@ -48,13 +49,16 @@ const brokers = (client: KafkaClient, asked: ReadonlyArray<{ readonly host: stri
       if (reached._tag === "Failure") {
         findings.push(
           problem(
-            `Broker ${nodeId} advertises ${host}:${port}, which is unreachable from here ` + `(${reached.failure.message}) Either the broker is down, or it needs an --advertised-addr that its ` + "clients can reach."
+            `Broker ${nodeId} advertises ${host}:${port}, which is unreachable from here ` +
+              `(${reached.failure.message}) Either the broker is down, or it needs an --advertised-addr that its ` +
+              "clients can reach."
           )
         )
       } else if (outside) {
         findings.push(
           warning(
-            `Broker ${nodeId} advertises the loopback address ${host}:${port}, which clients on other hosts ` + "cannot reach. Start it with --advertised-addr."
+            `Broker ${nodeId} advertises the loopback address ${host}:${port}, which clients on other hosts ` +
+              "cannot reach. Start it with --advertised-addr."
           )
         )
       } else findings.push(ok(`Broker ${nodeId} responds at its advertised address ${host}:${port}.`))
@@ -62,7 +66,8 @@ const brokers = (client: KafkaClient, asked: ReadonlyArray<{ readonly host: stri
     for (const { address, nodes } of sharedAddresses(metadata.brokers)) {
       findings.push(
         problem(
-          `Brokers ${nodes.join(", ")} all advertise ${address}, so requests reach the wrong broker. Start ` + "each with its own --advertised-addr."
+          `Brokers ${nodes.join(", ")} all advertise ${address}, so requests reach the wrong broker. Start ` +
+            "each with its own --advertised-addr."
         )
       )
     }
@@ -93,10 +98,16 @@ const health = ({ controller, problems, trouble }: ClusterHealth): ReadonlyArray
       const leaderless = partitions.filter(({ leader }) => leader < 0).length
       const rejecting = partitions.filter(({ rejectsWrites }) => rejectsWrites).length
       if (leaderless > 0)
-        return problem(`Topic ${topic} has ${plural(leaderless, "partition")} without a leader, because brokers are down.`)
+        return problem(
+          `Topic ${topic} has ${plural(leaderless, "partition")} without a leader, because brokers are down.`
+        )
       if (rejecting > 0)
-        return problem(`Topic ${topic} has ${plural(rejecting, "partition")} rejecting writes. "cluster status" has the details.`)
-      return warning(`Topic ${topic} has ${plural(partitions.length, "partition")} with replicas that are lagging or down.`)
+        return problem(
+          `Topic ${topic} has ${plural(rejecting, "partition")} rejecting writes. "cluster status" has the details.`
+        )
+      return warning(
+        `Topic ${topic} has ${plural(partitions.length, "partition")} with replicas that are lagging or down.`
+      )
     }
   )
 ]
@@ -115,7 +126,12 @@ const disks = (client: KafkaClient, nodes: ReadonlyArray<number>): Effect.Effect
           if (!(totalBytes > 0)) return []
           const free = `${gigabytes(usableBytes)} of ${gigabytes(totalBytes)} are free for ${logDir}`
           return usableBytes / totalBytes < ROOM_SHARE_MIN
-            ? [warning(`${free}. A broker with a full disk rejects writes. Lower retention.ms of large topics, or add ` + "disk space.")]
+            ? [
+                warning(
+                  `${free}. A broker with a full disk rejects writes. Lower retention.ms of large topics, or add ` +
+                    "disk space."
+                )
+              ]
             : [ok(`${free}.`)]
         })
       )
@@ -134,7 +150,8 @@ const limits = (): ReadonlyArray<Finding> => {
   return files < FILES_MIN
     ? [
         warning(
-          `The open file limit on this host is ${files}, and a broker needs one file per connection and ` + "segment. Raise the limit (ulimit -n)."
+          `The open file limit on this host is ${files}, and a broker needs one file per connection and ` +
+            "segment. Raise the limit (ulimit -n)."
         )
       ]
     : []
@@ -160,7 +177,8 @@ const roundTrip = (client: KafkaClient): Effect.Effect<ReadonlyArray<Finding>, C
         : [
             written,
             warning(
-              `The broker's clock is ${Math.abs(skew)} ms ${skew > 0 ? "ahead of" : "behind"} this host's ` + "clock, which affects retention and timestamp lookups. Synchronize both with NTP."
+              `The broker's clock is ${Math.abs(skew)} ms ${skew > 0 ? "ahead of" : "behind"} this host's ` +
+                "clock, which affects retention and timestamp lookups. Synchronize both with NTP."
             )
           ]
     })

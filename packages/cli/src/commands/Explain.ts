@@ -49,14 +49,26 @@ function listenSentence(code: string, at: ReturnType<typeof listened>): string |
   const { host, port, hostFlag, portFlag } = at
   switch (code) {
     case "EADDRINUSE":
-      return `Port ${port} on ${host} is in use by another process. Stop that process, or choose another port with ` + `${portFlag}.`
+      return (
+        `Port ${port} on ${host} is in use by another process. Stop that process, or choose another port with ` +
+        `${portFlag}.`
+      )
     case "EADDRNOTAVAIL":
-      return `${host} is not an address of this host. Choose a local address with ${hostFlag} (0.0.0.0 means all ` + "interfaces)."
+      return (
+        `${host} is not an address of this host. Choose a local address with ${hostFlag} (0.0.0.0 means all ` +
+        "interfaces)."
+      )
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return `The name ${host} given by ${hostFlag} cannot be resolved. Use an IP address, or a name that this host ` + "can resolve."
+      return (
+        `The name ${host} given by ${hostFlag} cannot be resolved. Use an IP address, or a name that this host ` +
+        "can resolve."
+      )
     case "EACCES":
-      return `Listening on ${host}:${port} is not permitted. Choose a port of 1024 or higher with ${portFlag}, or ` + "allow this process to bind the port."
+      return (
+        `Listening on ${host}:${port} is not permitted. Choose a port of 1024 or higher with ${portFlag}, or ` +
+        "allow this process to bind the port."
+      )
     default:
       return undefined
   }
@@ -67,17 +79,26 @@ function diskSentence(code: string, at: Place, path: string): string | undefined
   switch (code) {
     case "EACCES":
     case "EPERM":
-      return `The data directory ${at.dataDir} cannot be written (${code} at ${where}). Give this user write access, ` + "or choose another directory with --data-dir."
+      return (
+        `The data directory ${at.dataDir} cannot be written (${code} at ${where}). Give this user write access, ` +
+        "or choose another directory with --data-dir."
+      )
     case "EROFS":
       return `The data directory ${at.dataDir} is on a read-only file system. Choose another directory with --data-dir.`
     case "ENOTDIR":
     case "EEXIST":
-      return `The data directory ${at.dataDir} is not a directory. Remove the file with that name, or choose another ` + "path with --data-dir."
+      return (
+        `The data directory ${at.dataDir} is not a directory. Remove the file with that name, or choose another ` +
+        "path with --data-dir."
+      )
     case "ENOENT":
       return `${where} does not exist and cannot be created. Check the path given by --data-dir.`
     case "ENOSPC":
     case "EDQUOT":
-      return `There is no space left for the data directory ${at.dataDir}. Free some space, or choose another disk ` + "with --data-dir."
+      return (
+        `There is no space left for the data directory ${at.dataDir}. Free some space, or choose another disk ` +
+        "with --data-dir."
+      )
     case "EMFILE":
     case "ENFILE":
       return "Too many files are open. Raise the limit (ulimit -n) and start again."

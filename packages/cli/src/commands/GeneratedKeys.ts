@@ -73,7 +73,8 @@ export function generateKeys(dataDir: string | undefined, warn: (sentence: strin
       })
       if (published.length > 0) return
       warn(
-        `Commands will not find the admin token automatically (${failures.join("; ")}). Pass --admin-key-file ` + "to them."
+        `Commands will not find the admin token automatically (${failures.join("; ")}). Pass --admin-key-file ` +
+          "to them."
       )
     },
     onServing: () => {

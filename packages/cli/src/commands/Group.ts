@@ -2,7 +2,6 @@
  * `group list | describe | reset | delete`, for classic and consumer protocol groups of any Kafka-compatible cluster.
  */
 
-import { plural } from "../render/plural.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as GroupAdmin from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import {
@@ -15,6 +14,7 @@ import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClien
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { print, switched } from "./Flags.ts"
 import { resetTargetOf } from "./ResetTarget.ts"
@@ -119,7 +119,8 @@ const refuseLiveGroup = (client: KafkaClient, groupId: string) =>
     ]
     return yield* Effect.fail(
       new CliFailure(
-        `Group ${groupId} has ${plural(members.length, "member")}: ${who.slice(0, 5).join(", ")}. Stop all ` + "consumers before you reset offsets. A killed consumer remains a member until its session times out."
+        `Group ${groupId} has ${plural(members.length, "member")}: ${who.slice(0, 5).join(", ")}. Stop all ` +
+          "consumers before you reset offsets. A killed consumer remains a member until its session times out."
       )
     )
   })
@@ -152,7 +153,11 @@ export async function reset(parsed: Parsed): Promise<number> {
       moves.map(({ topic, partition, from, offset }) => [topic, String(partition), String(from ?? "-"), String(offset)])
     )
   )
-  print(execute ? `The offsets of group ${groupId} have been reset.` : "Nothing has changed. Add --execute to reset the offsets.")
+  print(
+    execute
+      ? `The offsets of group ${groupId} have been reset.`
+      : "Nothing has changed. Add --execute to reset the offsets."
+  )
   return 0
 }
 

@@ -2,7 +2,7 @@
  * `produce`: writes lines, files or JSON to one topic as records, in order. Every record is acknowledged before the
  * command exits.
  */
-import { plural } from "../render/plural.ts"
+
 import { createReadStream, existsSync, statSync } from "node:fs"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
@@ -14,6 +14,7 @@ import { type Acks, makeProducer, type Producer } from "@chronik-effect/server/c
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
 import { switched } from "./Flags.ts"
 import { type InputForm, isSkipped, Lines, recordOf, recordOfLine } from "./RecordInput.ts"
@@ -32,8 +33,7 @@ const bytesOf = (text: string | undefined): Uint8Array | undefined =>
 function formOf(parsed: Parsed): InputForm {
   const headers: Array<RecordHeader> = (parsed.flags.get("header") ?? []).map((pair) => {
     const equals = pair.indexOf("=")
-    if (equals <= 0)
-      throw usage(`--header must be NAME=VALUE, such as source=shop, but is "${pair}".`)
+    if (equals <= 0) throw usage(`--header must be NAME=VALUE, such as source=shop, but is "${pair}".`)
     return { key: pair.slice(0, equals), value: new TextEncoder().encode(pair.slice(equals + 1)) }
   })
   const keySeparator = bytesOf(textOf(parsed, "key-separator"))
@@ -196,7 +196,11 @@ export async function produce(parsed: Parsed): Promise<number> {
     Effect.gen(function* () {
       const partitions = yield* partitionsOf(client, topic)
       if (partition !== undefined && partition >= partitions) {
-        return yield* Effect.fail(usage(`Topic ${topic} has no partition ${partition}: it has ${plural(partitions, "partition")}, numbered from 0.`))
+        return yield* Effect.fail(
+          usage(
+            `Topic ${topic} has no partition ${partition}: it has ${plural(partitions, "partition")}, numbered from 0.`
+          )
+        )
       }
       if (highest >= partitions) yield* requirePartition(client, topic, highest)
       const producer = yield* makeProducer(client, { acks, codec, idempotent: acks === -1 })
@@ -234,7 +238,9 @@ const requirePartition = (
       ? Effect.void
       : Effect.fail(
           new CliFailure(
-            `The input names partition ${partition}, but topic ${topic} has only ` + `${plural(partitions, "partition")}. Add partitions with "chronik-effect topic alter ${topic} ` + `--partitions ${partition + 1}".`
+            `The input names partition ${partition}, but topic ${topic} has only ` +
+              `${plural(partitions, "partition")}. Add partitions with "chronik-effect topic alter ${topic} ` +
+              `--partitions ${partition + 1}".`
           )
         )
   )

@@ -17,8 +17,6 @@ export function writeReadyFile(path: string | undefined, bootstrap: string): voi
     writeFileSync(`${path}.tmp`, `${bootstrap}\n`)
     renameSync(`${path}.tmp`, path)
   } catch (error) {
-    throw new CliFailure(
-      `Cannot write the --ready-file ${path}: ${error instanceof Error ? error.message : error}.`
-    )
+    throw new CliFailure(`Cannot write the --ready-file ${path}: ${error instanceof Error ? error.message : error}.`)
   }
 }

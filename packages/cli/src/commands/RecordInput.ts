@@ -31,7 +31,9 @@ export function recordOfLine(line: Uint8Array, form: InputForm, place: string): 
   if (form.keySeparator === undefined) return recordOf(form.key, line, form)
   const at = Buffer.from(line.buffer, line.byteOffset, line.length).indexOf(form.keySeparator)
   if (at < 0) {
-    throw usage(`${place} has no key: it does not contain the --key-separator "${Buffer.from(form.keySeparator).toString()}".`)
+    throw usage(
+      `${place} has no key: it does not contain the --key-separator "${Buffer.from(form.keySeparator).toString()}".`
+    )
   }
   return recordOf(line.subarray(0, at), line.subarray(at + form.keySeparator.length), form)
 }

@@ -35,9 +35,12 @@ const apiRow = ({ api, perSecond, p50Ms, p99Ms }: ApiLoad): ReadonlyArray<string
 export const renderLoad = (load: Load): string =>
   [
     `in ${amount(load.recordsInPerSecond)} records/s, ${amount(load.bytesInPerSecond)}B/s   out ${amount(load.bytesOutPerSecond)}B/s   errors ${amount(load.errorsPerSecond)}/s`,
-    `partitions ${load.partitionsLed} led, ${load.underReplicated} under-replicated, ${load.offline} offline   ` + `replica lag ${amount(load.replicaLagRecords)} records`,
-    `disk ${amount(load.syncsPerSecond)} syncs/s, p50 ${milliseconds(load.syncP50Ms)}, p99 ` + `${milliseconds(load.syncP99Ms)}`,
-    `event loop delay p99 ${milliseconds(load.loopDelayP99Ms)}   CPU ${(load.cpuShare * 100).toFixed(0)}%   ` + `memory ${amount(load.memoryBytes)}B   connections ${load.connections}`,
+    `partitions ${load.partitionsLed} led, ${load.underReplicated} under-replicated, ${load.offline} offline   ` +
+      `replica lag ${amount(load.replicaLagRecords)} records`,
+    `disk ${amount(load.syncsPerSecond)} syncs/s, p50 ${milliseconds(load.syncP50Ms)}, p99 ` +
+      `${milliseconds(load.syncP99Ms)}`,
+    `event loop delay p99 ${milliseconds(load.loopDelayP99Ms)}   CPU ${(load.cpuShare * 100).toFixed(0)}%   ` +
+      `memory ${amount(load.memoryBytes)}B   connections ${load.connections}`,
     ...(load.apis.length === 0 ? [] : ["", renderTable(APIS, load.apis.slice(0, APIS_MAX).map(apiRow))]),
     ...(load.lags.length === 0
       ? []

@@ -1,7 +1,7 @@
 /**
  * `topic create | list | describe | alter | delete`, for any Kafka-compatible cluster.
  */
-import { plural } from "../render/plural.ts"
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
@@ -10,6 +10,7 @@ import type { KafkaClient, TopicMetadata } from "@chronik-effect/server/client/k
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
+import { plural } from "../render/plural.ts"
 import { type Column, renderTable } from "../render/table.ts"
 import { plainAmount } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
@@ -25,8 +26,7 @@ export function pairs(parsed: Parsed, name: string): ReadonlyMap<string, string>
   const found = new Map<string, string>()
   for (const text of parsed.flags.get(name) ?? []) {
     const equals = text.indexOf("=")
-    if (equals <= 0)
-      throw usage(`--${name} must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
+    if (equals <= 0) throw usage(`--${name} must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
     const config = text.slice(0, equals).trim()
     found.set(config, plainAmount(config, text.slice(equals + 1).trim()))
   }

@@ -5,11 +5,12 @@
  * then wait for it forever. Brokers that verify the partition at the first batch, as chronik-effect does, have no
  * hanging transactions; older Kafka clusters may.
  */
-import { plural } from "../render/plural.ts"
+
 import * as TransactionAdmin from "@chronik-effect/server/client/kafka/TransactionAdmin.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure } from "../CliFailure.ts"
+import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
 import { print, switched } from "./Flags.ts"
@@ -74,7 +75,10 @@ export async function abort(parsed: Parsed): Promise<number> {
       const found = open.find(({ producer }) => producer.currentTxnStartOffset === offset)
       if (found === undefined) {
         const others = open.map(({ producer }) => producer.currentTxnStartOffset)
-        const known = others.length === 0 ? "The partition has no open transactions." : `Open transactions start at: ${others.join(", ")}.`
+        const known =
+          others.length === 0
+            ? "The partition has no open transactions."
+            : `Open transactions start at: ${others.join(", ")}.`
         return yield* Effect.fail(
           new CliFailure(`No open transaction starts at offset ${offset} of ${topic}-${partition}. ${known}`)
         )

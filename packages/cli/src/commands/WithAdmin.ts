@@ -71,7 +71,10 @@ const isAdminError = (error: unknown): error is AdminError =>
 
 const sentence = ({ _tag, message }: AdminError, address: string): string => {
   if (_tag === "Unreachable") {
-    return `${message} Is the broker running? It prints its admin address at startup. If that is not ${address}, pass ` + "it with --admin."
+    return (
+      `${message} Is the broker running? It prints its admin address at startup. If that is not ${address}, pass ` +
+      "it with --admin."
+    )
   }
   return _tag === "Unauthorized" ? `${message} Pass the token file with --admin-key-file.` : message
 }
@@ -81,7 +84,13 @@ export const timeOf = (parsed: Parsed, flag: string): number | undefined => {
   const text = parsed.flags.get(flag)?.[0]
   return text === undefined
     ? undefined
-    : readInt(plainAmount("time.ms", text), `--${flag}`, 0, 10 ** 12, "a duration (such as 500ms, 30s or 5m) in milliseconds")
+    : readInt(
+        plainAmount("time.ms", text),
+        `--${flag}`,
+        0,
+        10 ** 12,
+        "a duration (such as 500ms, 30s or 5m) in milliseconds"
+      )
 }
 
 export const countOf = (text: string | undefined, flag: string): number | undefined =>

@@ -21,7 +21,9 @@ export function bootstrapOf(parsed: Parsed): string {
   // An empty variable counts as unset.
   const text = parsed.flags.get("bootstrap-server")?.[0] ?? (process.env.CHRONIK_BOOTSTRAP_SERVER || DEFAULT_BOOTSTRAP)
   if (parseBootstrap(text) === undefined) {
-    throw usage(`--bootstrap-server must be a comma-separated list of HOST:PORT, such as 127.0.0.1:9092, but is "${text}".`)
+    throw usage(
+      `--bootstrap-server must be a comma-separated list of HOST:PORT, such as 127.0.0.1:9092, but is "${text}".`
+    )
   }
   return text
 }
@@ -78,7 +80,8 @@ const sentence = (error: ClientError, bootstrap: string, anonymous: boolean): st
   error.kind === "closed" && anonymous
     ? `${error.message} The broker may require authentication. If so, pass --user.`
     : error.kind === "connect"
-      ? `${error.message} Is a broker running at ${bootstrap}? Start one with "chronik-effect serve", or pass ` + "another address with --bootstrap-server."
+      ? `${error.message} Is a broker running at ${bootstrap}? Start one with "chronik-effect serve", or pass ` +
+        "another address with --bootstrap-server."
       : error.message.endsWith(".")
         ? error.message
         : `${error.message}.`

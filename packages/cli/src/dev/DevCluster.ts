@@ -114,7 +114,9 @@ export class DevCluster {
   readonly carry = async ({ action, node: id }: Order): Promise<Answer> => {
     const node = this.nodes.find((one) => one.node === id)
     if (node === undefined) {
-      return refused(`There is no node ${id}. The cluster's nodes are: ${this.nodes.map((one) => one.node).join(", ")}.`)
+      return refused(
+        `There is no node ${id}. The cluster's nodes are: ${this.nodes.map((one) => one.node).join(", ")}.`
+      )
     }
     if (this.#stopping !== undefined) return refused("The cluster is shutting down.")
     const { state } = node

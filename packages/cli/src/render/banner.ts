@@ -21,7 +21,10 @@ const address = (host: string, port: number): string => (host.includes(":") ? `[
 function durability(report: StartReport): string {
   switch (report.durability) {
     case "durable":
-      return "records are on disk before they are " + `acknowledged${report.fsyncMicros === undefined ? "" : ` (fsync takes ${micros(report.fsyncMicros)})`}`
+      return (
+        "records are on disk before they are " +
+        `acknowledged${report.fsyncMicros === undefined ? "" : ` (fsync takes ${micros(report.fsyncMicros)})`}`
+      )
     case "unsafe-no-fsync":
       return "UNSAFE: no fsync; a power failure or a kernel crash loses acknowledged records"
     case "ephemeral":

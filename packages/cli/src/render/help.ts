@@ -3,17 +3,21 @@
  */
 import { type Command, type Flag, HELP } from "../args/Command.ts"
 
-const left = (flag: Flag): string => {
-  const alias = flag.alias === undefined ? "    " : `-${flag.alias}, `
-  return `${alias}--${flag.name}${flag.value === undefined ? "" : ` <${flag.value}>`}`
+const left = ({ alias, name, synonym, value }: Flag): string => {
+  const names = synonym === undefined ? `--${name}` : `--${name}, --${synonym}`
+  return `${alias === undefined ? "    " : `-${alias}, `}${names}${value === undefined ? "" : ` <${value}>`}`
 }
 
-const right = (flag: Flag): string =>
-  `${flag.doc}${flag.fallback === undefined ? "" : ` (default ${flag.fallback})`}${flag.repeated === true ? " (repeatable)" : ""}`
+function right({ doc, fallback, repeated, variable }: Flag): string {
+  const facts = [fallback && `default: ${fallback}`, repeated && "repeatable", variable && `env: ${variable}`].filter(
+    Boolean
+  )
+  return facts.length === 0 ? doc : `${doc} (${facts.join("; ")})`
+}
 
 const WIDTH = 80
 /** A longer name gets its description on the next line. */
-const NAME_WIDTH_MAX = 30
+const NAME_WIDTH_MAX = 28
 
 /** Wraps text at spaces into lines of at most `width` characters, unless a single word is longer. */
 function wrapped(text: string, width: number): ReadonlyArray<string> {
@@ -38,24 +42,42 @@ function columns(rows: ReadonlyArray<readonly [string, string]>): ReadonlyArray<
   })
 }
 
-export function renderHelp(command: Command, path: ReadonlyArray<string>): string {
+/** Returns the synopsis of the command at `path`. */
+export function usageLine(command: Command, path: ReadonlyArray<string>): string {
   const words = ["chronik-effect", ...path]
   if (command.subcommands !== undefined) words.push(command.run === undefined ? "<command>" : "[command]")
-  for (const argument of command.arguments ?? []) {
-    words.push(argument.optional === true ? `[${argument.name}]` : `<${argument.name}>`)
+  for (const { name, optional, repeated } of command.arguments ?? []) {
+    words.push(`${optional === true ? `[${name}]` : `<${name}>`}${repeated === true ? "..." : ""}`)
   }
-  const lines = [...wrapped(command.doc, WIDTH), "", `Usage: ${words.join(" ")} [flags]`]
-  if (command.subcommands !== undefined) {
-    lines.push("", "Commands:", ...columns(command.subcommands.map((sub) => [sub.name, sub.doc] as const)))
-  }
-  if (command.arguments !== undefined) {
-    lines.push(
-      "",
-      "Arguments:",
-      ...columns(command.arguments.map((argument) => [argument.name, argument.doc] as const))
-    )
-  }
-  lines.push("", "Flags:", ...columns([...command.flags, HELP].map((flag) => [left(flag), right(flag)] as const)))
-  if (command.notes !== undefined) lines.push("", ...command.notes.flatMap((note) => wrapped(note, WIDTH)))
+  return `${words.join(" ")} [flags]`
+}
+
+const section = (title: string, rows: ReadonlyArray<readonly [string, string]>): ReadonlyArray<string> =>
+  rows.length === 0 ? [] : ["", `${title}:`, ...columns(rows)]
+
+const flagRows = (flags: ReadonlyArray<Flag>): ReadonlyArray<readonly [string, string]> =>
+  flags.map((flag) => [left(flag), right(flag)])
+
+export function renderHelp(command: Command, path: ReadonlyArray<string>): string {
+  const { doc, notes = [], subcommands = [], flags, examples } = command
+  const lines = [
+    doc,
+    "",
+    `Usage: ${usageLine(command, path)}`,
+    ...notes.flatMap((note) => ["", ...wrapped(note, WIDTH)]),
+    ...section(
+      "Commands",
+      subcommands.map(({ name, synonym, doc }) => [synonym === undefined ? name : `${name}, ${synonym}`, doc])
+    ),
+    ...section(
+      "Arguments",
+      (command.arguments ?? []).map(({ name, doc }) => [name, doc])
+    ),
+    ...section("Flags", flagRows([...flags.filter(({ connection }) => !connection), HELP])),
+    ...section("Connection flags", flagRows(flags.filter(({ connection }) => connection))),
+    "",
+    "Examples:",
+    examples.map(([doc, line]) => `  # ${doc}\n  ${line}`).join("\n\n")
+  ]
   return `${lines.join("\n")}\n`
 }

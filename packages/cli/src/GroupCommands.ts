@@ -1,0 +1,142 @@
+/** Definitions of the `group` and `transaction` commands. */
+import type { Argument, Command } from "./args/Command.ts"
+import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
+
+const GROUP: Argument = { name: "group", doc: "Group ID" }
+const ANY_CLUSTER = "These commands work with any Kafka-compatible cluster."
+
+export const group: Command = {
+  name: "group",
+  doc: "Manage consumer groups and their offsets",
+  notes: [ANY_CLUSTER],
+  flags: [],
+  examples: [["Show a group's consumer lag", "chronik-effect group describe billing"]],
+  subcommands: [
+    {
+      name: "list",
+      synonym: "ls",
+      doc: "List groups with their type and state",
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["List all groups", "chronik-effect group list"]],
+      run: async (parsed) => (await import("./commands/Group.ts")).list(parsed)
+    },
+    {
+      name: "describe",
+      doc: "Show a group's members, committed offsets and lag",
+      arguments: [GROUP],
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["Show a group's consumer lag", "chronik-effect group describe billing"]],
+      run: async (parsed) => (await import("./commands/Group.ts")).describe(parsed)
+    },
+    {
+      name: "reset",
+      doc: "Reset a group's committed offsets",
+      notes: [
+        "Stop the group's consumers first. Specify the new offsets with one --to-* flag or with --shift-by. To set offsets for a group that does not exist yet, specify --topic."
+      ],
+      arguments: [GROUP],
+      flags: [
+        {
+          name: "topic",
+          value: "TOPIC[:P,P]",
+          doc: "Reset only this topic, or only some of its partitions, such as orders:0,2",
+          fallback: "all partitions with committed offsets",
+          repeated: true
+        },
+        { name: "to-earliest", doc: "Reset to the start of each partition" },
+        { name: "to-latest", doc: "Reset to the end of each partition" },
+        { name: "to-offset", value: "OFFSET", doc: "Reset to this offset, or to the nearest offset that exists" },
+        { name: "shift-by", value: "N", doc: "Move forward by N offsets, or backward if N is negative" },
+        {
+          name: "to-datetime",
+          value: "TIME",
+          doc: "Reset to the first record at or after this time, such as 2026-11-27T20:00:00Z"
+        },
+        { name: "execute", doc: "Apply the reset. Without this flag, the command only shows the new offsets" },
+        ...CLUSTER
+      ],
+      examples: [
+        ["Preview a reset to the start", "chronik-effect group reset billing --to-earliest"],
+        [
+          "Rewind each partition of one topic by 10 offsets",
+          "chronik-effect group reset billing --topic orders --shift-by -10 --execute"
+        ]
+      ],
+      run: async (parsed) => (await import("./commands/Group.ts")).reset(parsed)
+    },
+    {
+      name: "delete",
+      doc: "Delete a group and its committed offsets",
+      notes: ["The group must have no members."],
+      arguments: [GROUP],
+      flags: CLUSTER,
+      examples: [["Delete a group", "chronik-effect group delete billing"]],
+      run: async (parsed) => (await import("./commands/Group.ts")).remove(parsed)
+    }
+  ]
+}
+
+export const transaction: Command = {
+  name: "transaction",
+  doc: "Inspect transactions and abort hanging transactions",
+  notes: [ANY_CLUSTER],
+  flags: [],
+  examples: [["Find transactions that block read_committed consumers", "chronik-effect transaction find-hanging"]],
+  subcommands: [
+    {
+      name: "list",
+      synonym: "ls",
+      doc: "List transactional IDs with their state",
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["List all transactional IDs", "chronik-effect transaction list"]],
+      run: async (parsed) => (await import("./commands/Transaction.ts")).list(parsed)
+    },
+    {
+      name: "describe",
+      doc: "Show the state and partitions of a transaction",
+      arguments: [{ name: "id", doc: "Transactional ID" }],
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["Describe a producer's current transaction", "chronik-effect transaction describe payments-1"]],
+      run: async (parsed) => (await import("./commands/Transaction.ts")).describe(parsed)
+    },
+    {
+      name: "find-hanging",
+      doc: "Find open transactions that no coordinator will complete",
+      flags: [
+        {
+          name: "older-than",
+          value: "MINUTES",
+          doc: "Check only transactions that have been idle for this long",
+          fallback: "15"
+        },
+        JSON_OUTPUT,
+        ...CLUSTER
+      ],
+      examples: [
+        [
+          "Check transactions that have been idle for an hour",
+          "chronik-effect transaction find-hanging --older-than 60"
+        ]
+      ],
+      run: async (parsed) => (await import("./commands/Transaction.ts")).findHanging(parsed)
+    },
+    {
+      name: "abort",
+      doc: "Abort a hanging transaction in one partition",
+      notes: ['"transaction find-hanging" prints the arguments for this command.'],
+      arguments: [
+        { name: "topic", doc: "Topic name" },
+        { name: "partition", doc: "Partition number" },
+        { name: "offset", doc: "First offset of the transaction" }
+      ],
+      flags: CLUSTER,
+      examples: [
+        [
+          "Abort the transaction that starts at offset 1200 of partition 0",
+          "chronik-effect transaction abort orders 0 1200"
+        ]
+      ],
+      run: async (parsed) => (await import("./commands/Transaction.ts")).abort(parsed)
+    }
+  ]
+}
