@@ -3,6 +3,9 @@
  * packs the repository, which includes installs from git. That flag skips the build unless a source file is newer than
  * the last build.
  *
+ * The `prepare` script belongs to this workspace, and the root package has `prepack`. npm warns every user who installs a package
+ * that has its own `prepare` script.
+ *
  * ```
  * dist/main.cjs     the program; small, loads each command's chunk on demand
  * dist/testing.cjs  startBroker for `require`; dist/testing.js wraps it for `import`, so both share one copy
@@ -35,7 +38,7 @@ const TAKEN = new Set(["node:fs", "node:net", "node:os", "node:path", "node:zlib
  * The command line itself and the few effect modules that it needs. A help page or `cluster dev` loads nothing else.
  */
 const LINE =
-  /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(Starter|Flags)|dev\/DevLink|admin\/LocalKey|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/config\/(Listeners|NodeDefaults)|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
+  /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(Starter|Flags)|dev\/DevLink|admin\/Local(Key|Cluster)|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/config\/(Listeners|NodeDefaults)|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
 /** A standalone node and its imports. Code for clusters, the admin port and authentication is loaded on demand. */
 const NODE = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/Serve\.ts/
 /**
@@ -190,7 +193,9 @@ function checkImports(chunks: ReadonlyArray<OutputChunk>): void {
 function checkStart(chunks: ReadonlyArray<OutputChunk>): void {
   const loaded = chunks.filter(({ name }) => name === "line" || name === "node").flatMap(({ moduleIds }) => moduleIds)
   if (loaded.some((id) => id.endsWith("/effect/dist/Schema.js"))) {
-    throw new Error("A standalone node would load effect/Schema at startup. Import the module that uses it dynamically.")
+    throw new Error(
+      "A standalone node would load effect/Schema at startup. Import the module that uses it dynamically."
+    )
   }
 }
 
@@ -205,7 +210,8 @@ async function testingEntry(): Promise<void> {
   )
   // For AsyncDisposable, which TypeScript does not know by default.
   const types = `/// <reference lib="esnext.disposable" />\n${await declaration("testing")}`
-  if (/^import /m.test(types)) throw new Error("testing.d.ts has an import, but its exported types must be self-contained.")
+  if (/^import /m.test(types))
+    throw new Error("testing.d.ts has an import, but its exported types must be self-contained.")
   writeFileSync(join(DIST, "testing.d.ts"), types)
   writeFileSync(join(DIST, "testing.d.cts"), types)
 }

@@ -31,7 +31,7 @@ export async function run(argv: ReadonlyArray<string>): Promise<number> {
 function report(error: unknown): number {
   const mark = paintFor(process.stderr, process.env)("red", "error:")
   if (error instanceof CliFailure) {
-    process.stderr.write(`${mark} ${error.message}\n`)
+    if (error.exitCode !== 0) process.stderr.write(`${mark} ${error.message}\n`)
     return error.exitCode
   }
   const stack = error instanceof Error ? (error.stack ?? error.message) : String(error)

@@ -9,6 +9,7 @@
  * It speaks the port's plain JSON by `fetch`, has no dependency, and holds nothing that would have to be closed.
  */
 import type { AdminApi, AdminErrorTag } from "./AdminApi.ts"
+import { localAdminAddress } from "./LocalCluster.ts"
 import { findLocalKey } from "./LocalKey.ts"
 
 export type * from "./AdminApi.ts"
@@ -97,6 +98,18 @@ const variable = (name: string): string | undefined => globalThis.process?.env[n
 const urlOf = ({ address = variable("CHRONIK_ADMIN") ?? DEFAULT_ADDRESS }: AdminOptions): string =>
   (/^https?:\/\//.test(address) ? address : `http://${address}`).replace(/\/$/, "")
 
+/** Points options without an address at a running `cluster dev`. A given token is not sent there: it may belong to another node. */
+const located = async (options: AdminOptions): Promise<AdminOptions> => {
+  if ((options.address ?? variable("CHRONIK_ADMIN")) !== undefined) return options
+  const address = await localAdminAddress(DEFAULT_ADDRESS)
+  if (address === undefined) return options
+  if ((options.key ?? variable("CHRONIK_ADMIN_KEY")) === undefined) return { ...options, address }
+  throw new Failure(
+    "InvalidInput",
+    `An admin token was given without an address while "cluster dev" is running, so the token was not sent. Give the address of the token's node, or omit the token to use the dev cluster at ${address}.`
+  )
+}
+
 const ask = async (options: AdminOptions, tag: string, asked: object, signal: AbortSignal): Promise<Response> => {
   const url = urlOf(options)
   const headers: Record<string, string> = { "content-type": "application/json" }
@@ -158,6 +171,7 @@ const refusal = (url: string, tag: string, status: number, body: string): Failur
 }
 
 const call = async (options: AdminOptions, tag: string, asked: object): Promise<unknown> => {
+  options = await located(options)
   const signal = AbortSignal.timeout(options.timeoutMs ?? TIMEOUT_MS)
   const response = await ask(options, tag, asked, signal)
   try {
@@ -170,6 +184,7 @@ const call = async (options: AdminOptions, tag: string, asked: object): Promise<
 /** One value a line; empty lines say that the node is still there, and `{"failed"}` why it ends. */
 async function* stream(options: AdminOptions, tag: string, asked: object): AsyncGenerator<unknown, void, void> {
   const leaving = new AbortController()
+  options = await located(options)
   try {
     const response = await ask(options, tag, asked, leaving.signal)
     const decoder = new TextDecoder()

@@ -7,6 +7,7 @@
 
 import { mkdirSync } from "node:fs"
 import { resolve } from "node:path"
+import { DEFAULT_KAFKA_PORT } from "../admin/LocalCluster.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { DevCluster, PORT_MAX } from "../dev/DevCluster.ts"
@@ -20,7 +21,6 @@ import { watchStarter } from "./Starter.ts"
 
 export const DEFAULT_DIRECTORY = "./chronik-cluster"
 const DEFAULT_NODES = "3"
-const DEFAULT_PORT = "9092"
 /** Each node is selected with a single digit key. */
 const NODES_MAX = 9
 const EXIT_INTERRUPTED = 130
@@ -34,7 +34,7 @@ const directoryOf = (parsed: Parsed): string => resolve(parsed.flags.get("data-d
 
 export async function dev(parsed: Parsed): Promise<number> {
   const nodes = readInt(parsed.flags.get("nodes")?.[0] ?? DEFAULT_NODES, "--nodes", 1, NODES_MAX, "a number of nodes")
-  const portText = parsed.flags.get("kafka-port")?.[0] ?? DEFAULT_PORT
+  const portText = parsed.flags.get("kafka-port")?.[0] ?? String(DEFAULT_KAFKA_PORT)
   const kafkaPort = readInt(portText, "--kafka-port", 1, PORT_MAX - nodes, "the first node's port")
   const directory = directoryOf(parsed)
   const began = performance.now()
@@ -54,8 +54,10 @@ export async function dev(parsed: Parsed): Promise<number> {
   try {
     await cluster.start()
     if (!stopped.asked) {
-      print(`${paint("green", "Ready")} in ${((performance.now() - began) / 1_000).toFixed(1)} s.\n`)
-      print(next(kafkaPort, parsed))
+      print(
+        `${paint("green", "Ready")} in ${((performance.now() - began) / 1_000).toFixed(1)} s. Web console: http://${cluster.nodes[0]!.admin}/\n`
+      )
+      print(next(cluster, parsed))
     }
     await stopped.done
   } finally {
@@ -66,13 +68,16 @@ export async function dev(parsed: Parsed): Promise<number> {
 }
 
 /** Returns example commands for another terminal, matching the way this command was invoked. */
-function next(kafkaPort: number, parsed: Parsed): string {
+function next({ nodes, bootstrap }: DevCluster, parsed: Parsed): string {
   const program = process.env.npm_lifecycle_event === "npx" ? "npx chronik-effect" : "chronik-effect"
-  const at = kafkaPort === Number(DEFAULT_PORT) ? "" : ` -b 127.0.0.1:${kafkaPort}`
+  const isDefault = nodes[0]!.kafkaPort === DEFAULT_KAFKA_PORT
+  const at = isDefault ? "" : ` -b ${bootstrap}`
+  const admin = isDefault ? "" : ` --admin ${nodes[0]!.admin}`
   const where = parsed.flags.has("data-dir") ? ` --data-dir ${parsed.flags.get("data-dir")![0]}` : ""
   const rows = [
     [`${program} topic create orders --partitions 6${at}`, "create a replicated topic"],
     [`${program} cluster status${at}`, "show nodes and problems"],
+    [`${program} trace --last${admin}`, "show where a request spent its time"],
     [`${program} cluster dev kill 2${where}`, "or pause, resume, cut, mend, restart"]
   ]
   const width = Math.max(...rows.map(([command]) => command!.length))

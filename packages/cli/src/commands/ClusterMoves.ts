@@ -61,14 +61,17 @@ export async function reassign(parsed: Parsed): Promise<number> {
   const wanted = (parsed.flags.get("partition") ?? []).map((one) =>
     readInt(one, "--partition", 0, PARTITION_MAX, "a partition")
   )
-  const { cancelled, refused } = await withClient(parsed, (client) =>
-    Effect.gen(function* () {
-      const { partitions } = yield* findTopic(client, topic)
-      const all = partitions.map(({ partitionIndex }) => partitionIndex)
-      if (cancel && wanted.length === 0) return yield* ClusterAdmin.cancelMoves(client, topic, all)
-      const refused = yield* ClusterAdmin.reassign(client, topic, wanted.length === 0 ? all : wanted, replicas)
-      return { cancelled: wanted, refused }
-    })
+  const { cancelled, refused } = await withClient(
+    parsed,
+    (client) =>
+      Effect.gen(function* () {
+        const { partitions } = yield* findTopic(client, topic)
+        const all = partitions.map(({ partitionIndex }) => partitionIndex)
+        if (cancel && wanted.length === 0) return yield* ClusterAdmin.cancelMoves(client, topic, all)
+        const refused = yield* ClusterAdmin.reassign(client, topic, wanted.length === 0 ? all : wanted, replicas)
+        return { cancelled: wanted, refused }
+      }),
+    [topic]
   )
   const what = wanted.length === 0 ? topic : wanted.map((partition) => `${topic}-${partition}`).join(", ")
   return tell(
@@ -87,13 +90,16 @@ const sayCancelled = (topic: string, partitions: ReadonlyArray<number>): string 
 async function resize(parsed: Parsed, topic: string, factor: number): Promise<number> {
   if (parsed.flags.has("partition"))
     throw usage("--replication-factor applies to the whole topic and cannot be combined with --partition.")
-  const { moves, refused } = await withClient(parsed, (client) =>
-    Effect.gen(function* () {
-      yield* findTopic(client, topic)
-      const problem = factorProblem(yield* ClusterAdmin.clusterStatus(client), topic, factor)
-      if (problem !== undefined) return yield* Effect.fail(new CliFailure(problem, EXIT_FAILED))
-      return yield* ClusterAdmin.spreadReplicas(client, { topic, factor })
-    })
+  const { moves, refused } = await withClient(
+    parsed,
+    (client) =>
+      Effect.gen(function* () {
+        yield* findTopic(client, topic)
+        const problem = factorProblem(yield* ClusterAdmin.clusterStatus(client), topic, factor)
+        if (problem !== undefined) return yield* Effect.fail(new CliFailure(problem, EXIT_FAILED))
+        return yield* ClusterAdmin.spreadReplicas(client, { topic, factor })
+      }),
+    [topic]
   )
   return tell(
     parsed,

@@ -53,6 +53,8 @@ const ownSource = ({ kind, name }: ConfigAdmin.ConfigResource): number =>
 const isSetHere = ({ name, configSource, synonyms }: ConfigAdmin.DescribedConfig, own: number): boolean =>
   configSource === own && (synonyms[0] === undefined || synonyms[0].name === name)
 
+const topicsIn = ({ kind, name }: ConfigAdmin.ConfigResource): ReadonlyArray<string> => (kind === "topic" ? [name] : [])
+
 const nameOf = ({ kind, name }: ConfigAdmin.ConfigResource): string => (name === "" ? "all brokers" : `${kind} ${name}`)
 
 /**
@@ -68,11 +70,14 @@ const whereAllCounts = (client: KafkaClient, resource: ConfigAdmin.ConfigResourc
 
 export async function describe(parsed: Parsed): Promise<number> {
   const asked = resourceOf(parsed)
-  const [resource, all] = await withClient(parsed, (client) =>
-    Effect.gen(function* () {
-      const counts = switched(parsed, "all") ? yield* whereAllCounts(client, asked) : asked
-      return [counts, yield* ConfigAdmin.describeConfigs(client, counts)] as const
-    })
+  const [resource, all] = await withClient(
+    parsed,
+    (client) =>
+      Effect.gen(function* () {
+        const counts = switched(parsed, "all") ? yield* whereAllCounts(client, asked) : asked
+        return [counts, yield* ConfigAdmin.describeConfigs(client, counts)] as const
+      }),
+    topicsIn(asked)
   )
   const own = ownSource(resource)
   const configs = switched(parsed, "all") ? all : all.filter((config) => isSetHere(config, own))
@@ -115,7 +120,7 @@ export async function alter(parsed: Parsed): Promise<number> {
   const resource = resourceOf(parsed)
   const changes = [...changesOf(parsed, "set"), ...changesOf(parsed, "unset")]
   if (changes.length === 0) throw usage("Specify a change with --set NAME=VALUE or --unset NAME.")
-  await withClient(parsed, (client) => ConfigAdmin.alterConfigs(client, resource, changes))
+  await withClient(parsed, (client) => ConfigAdmin.alterConfigs(client, resource, changes), topicsIn(resource))
   for (const change of changes) {
     print(
       change._tag === "Set"

@@ -7,44 +7,29 @@ import { randomUUID } from "node:crypto"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import { type ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
+import { recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { groupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import { GroupMember } from "@chronik-effect/server/client/kafka/GroupMember.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { firstOffset, type StartAt } from "@chronik-effect/server/client/kafka/TopicReader.ts"
+import type { StartAt } from "@chronik-effect/server/client/kafka/TopicReader.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
-import { readInt } from "../settings/Setting.ts"
+import { readChoice, readInt } from "../settings/Setting.ts"
+import { endOffset, fetchFrom, ISOLATION_LEVELS, type Source, startOffset } from "./ConsumeFetch.ts"
+import { resolveEpochMs, startOf } from "./ConsumeStart.ts"
 import { switched } from "./Flags.ts"
+import { templateOf } from "./RecordFormat.ts"
 import { type OutputForm, writeRecords } from "./RecordOutput.ts"
 import { withClient } from "./WithClient.ts"
 
-const FETCH_BYTES = 4 * 1024 * 1024
 /** The longest that a fetch waits on one partition while the others wait for their turn. */
 const WAIT_MS = 100
 
 const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flags.get(name)?.[0]
 
-/** `beginning`, `end`, `42`, `-10`, `2026-12-18T10:00:00Z`. */
-export function startOf(text: string): StartAt {
-  const word = text.trim()
-  if (word === "beginning") return { _tag: "Time", timestampMs: Admin.EARLIEST }
-  if (word === "end") return { _tag: "Time", timestampMs: Admin.LATEST }
-  if (/^-\d{1,15}$/.test(word)) return { _tag: "Last", count: -Number(word) }
-  if (/^\d{1,15}$/.test(word)) return { _tag: "Offset", offset: Number(word) }
-  const timestampMs = Date.parse(word)
-  if (!Number.isNaN(timestampMs)) return { _tag: "Time", timestampMs }
-  throw usage(
-    `--from is "${text}", but it is beginning, end, an offset, -N for the last N, or a time: 2026-12-18T10:00:00Z.`
-  )
-}
-
 /** The state of a `consume` run. */
-interface Reading {
-  readonly client: KafkaClient
-  readonly topic: string
+interface Reading extends Source {
   readonly form: OutputForm
   /** The next offset of each partition that is being read. */
   readonly positions: Map<number, number>
@@ -60,22 +45,9 @@ const look = (
   maxWaitMs: number
 ): Effect.Effect<boolean, ClientError | CliFailure> =>
   Effect.gen(function* () {
-    const { client, topic, positions } = reading
+    const { topic, positions } = reading
     const offset = positions.get(partition)!
-    const fetched = yield* client.atLeader(topic, partition, (connection) =>
-      Effect.gen(function* () {
-        const { topicId } = yield* client.placement(topic)
-        return yield* fetchOnce(connection, {
-          topic,
-          topicId,
-          partition,
-          offset,
-          maxBytes: FETCH_BYTES,
-          minBytes: 1,
-          maxWaitMs
-        })
-      })
-    )
+    const fetched = yield* fetchFrom(reading, partition, offset, maxWaitMs)
     const end = reading.ends?.get(partition) ?? Number.POSITIVE_INFINITY
     const records: Array<ReadRecord> = []
     const next = visitBatches(fetched, offset, (bytes, pos) => {
@@ -157,7 +129,7 @@ const inGroup = (reading: Reading, groupId: string, start: StartAt, follow: bool
             const committed = yield* groupOffsets(client, groupId)
             for (const partition of fresh) {
               const known = committed.find((one) => one.topic === topic && one.partition === partition)
-              positions.set(partition, known?.offset ?? (yield* firstOffset(client, topic, partition, start)))
+              positions.set(partition, known?.offset ?? (yield* startOffset(reading, partition, start)))
             }
           }
           joined ||= assigned.size > 0
@@ -181,51 +153,64 @@ const inGroup = (reading: Reading, groupId: string, start: StartAt, follow: bool
     yield* finish
   })
 
+function formOf(parsed: Parsed): OutputForm {
+  const keySeparator =
+    textOf(parsed, "key-separator")?.replaceAll("\\t", "\t") ?? (switched(parsed, "keys") ? "\t" : undefined)
+  const [json, raw, format] = [switched(parsed, "json"), switched(parsed, "raw"), textOf(parsed, "format")]
+  if (format !== undefined && (json || raw || keySeparator !== undefined)) {
+    throw usage("--format cannot be combined with --json, --raw, --keys or --key-separator.")
+  }
+  return {
+    json,
+    keySeparator,
+    delimiter: raw ? "" : "\n",
+    template: format === undefined ? undefined : templateOf(format)
+  }
+}
+
 export async function consume(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
   const follow = switched(parsed, "follow")
   const groupId = textOf(parsed, "group")
-  const start = startOf(textOf(parsed, "from") ?? "beginning")
+  const from = startOf(textOf(parsed, "from") ?? "earliest")
   const count = textOf(parsed, "count")
   const left =
     count === undefined ? Number.POSITIVE_INFINITY : readInt(count, "--count", 0, 10 ** 15, "a number of records")
-  const keySeparator =
-    textOf(parsed, "key-separator")?.replaceAll("\\t", "\t") ?? (switched(parsed, "keys") ? "\t" : undefined)
-  const form: OutputForm = {
-    json: switched(parsed, "json"),
-    keySeparator,
-    delimiter: switched(parsed, "raw") ? "" : "\n"
-  }
+  const form = formOf(parsed)
+  const level = readChoice(textOf(parsed, "isolation-level") ?? "read_committed", "--isolation-level", ISOLATION_LEVELS)
   const partitionText = textOf(parsed, "partition")
   const only =
     partitionText === undefined ? undefined : readInt(partitionText, "--partition", 0, 2 ** 31 - 1, "a partition")
   if (only !== undefined && groupId !== undefined)
     throw usage("--partition cannot be combined with --group, because the group assigns the partitions.")
-  await withClient(parsed, (client) =>
-    Effect.gen(function* () {
-      const { partitions } = yield* Admin.findTopic(client, topic)
-      const numbers = partitions.map(({ partitionIndex }) => partitionIndex)
-      if (only !== undefined && !numbers.includes(only)) {
-        return yield* Effect.fail(
-          usage(
-            `Topic ${topic} has no partition ${only}: it has ${plural(numbers.length, "partition")}, numbered from 0.`
-          )
-        )
-      }
-      const read = only === undefined ? numbers : [only]
-      const ends = follow
-        ? undefined
-        : new Map(
-            yield* Effect.forEach(read, (partition) =>
-              Effect.map(Admin.readableEnd(client, topic, partition), (end) => [partition, end] as const)
+  await withClient(
+    parsed,
+    (client) =>
+      Effect.gen(function* () {
+        const { partitions } = yield* Admin.findTopic(client, topic)
+        const numbers = partitions.map(({ partitionIndex }) => partitionIndex)
+        if (only !== undefined && !numbers.includes(only)) {
+          return yield* Effect.fail(
+            usage(
+              `Topic ${topic} has no partition ${only}: it has ${plural(numbers.length, "partition")}, numbered from 0.`
             )
           )
-      const reading: Reading = { client, topic, form, positions: new Map(), ends, left }
-      if (groupId !== undefined) return yield* inGroup(reading, groupId, start, follow)
-      for (const partition of read)
-        reading.positions.set(partition, yield* firstOffset(client, topic, partition, start))
-      return yield* alone(reading)
-    })
+        }
+        const read = only === undefined ? numbers : [only]
+        const source: Source = { client, topic, isolationLevel: ISOLATION_LEVELS.indexOf(level) }
+        const needsEnds = !follow || from._tag === "Offset"
+        const ends = new Map(
+          yield* Effect.forEach(needsEnds ? read : [], (partition) =>
+            Effect.map(endOffset(source, partition), (end) => [partition, end] as const)
+          )
+        )
+        const start = resolveEpochMs(from, ends.values())
+        const reading: Reading = { ...source, form, positions: new Map(), ends: follow ? undefined : ends, left }
+        if (groupId !== undefined) return yield* inGroup(reading, groupId, start, follow)
+        for (const partition of read) reading.positions.set(partition, yield* startOffset(reading, partition, start))
+        return yield* alone(reading)
+      }),
+    [topic]
   )
   return 0
 }

@@ -13,6 +13,7 @@ import {
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
+import { didYouMean } from "../args/Suggest.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
@@ -101,17 +102,30 @@ function topicsOf(parsed: Parsed): ReadonlyArray<ResetScope> {
   })
 }
 
+/** Returns undefined if the group does not exist. */
+const findGroup = (client: KafkaClient, groupId: string) =>
+  Effect.catch(GroupAdmin.describeGroup(client, groupId), (error) =>
+    error.code === ErrorCode.GROUP_ID_NOT_FOUND ? Effect.succeed(undefined) : Effect.fail(error)
+  )
+
+const requireGroup = (client: KafkaClient, groupId: string) =>
+  Effect.gen(function* () {
+    if ((yield* findGroup(client, groupId)) !== undefined) return
+    const known = (yield* GroupAdmin.listGroups(client)).map((group) => group.groupId)
+    return yield* Effect.fail(
+      new CliFailure(
+        `Group ${groupId} does not exist.${didYouMean(groupId, known)} To set offsets for a new group, specify --topic.`
+      )
+    )
+  })
+
 /**
  * Fails if the group has members. The broker would respond with UNKNOWN_MEMBER_ID, which does not tell the user what to
  * do.
  */
 const refuseLiveGroup = (client: KafkaClient, groupId: string) =>
   Effect.gen(function* () {
-    const group = yield* GroupAdmin.describeGroup(client, groupId).pipe(
-      Effect.catch((error) =>
-        error.code === ErrorCode.GROUP_ID_NOT_FOUND ? Effect.succeed(undefined) : Effect.fail(error)
-      )
-    )
+    const group = yield* findGroup(client, groupId)
     const members = group?.members ?? []
     if (members.length === 0) return
     const who = [
@@ -130,12 +144,19 @@ export async function reset(parsed: Parsed): Promise<number> {
   const target = resetTargetOf(parsed)
   const topics = topicsOf(parsed)
   const execute = switched(parsed, "execute")
-  const moves = await withClient(parsed, (client) =>
-    Effect.tap(planReset(client, groupId, topics, target), (planned) =>
-      execute && planned.length > 0
-        ? Effect.andThen(refuseLiveGroup(client, groupId), GroupAdmin.setGroupOffsets(client, groupId, planned))
-        : Effect.void
-    )
+  const moves = await withClient(
+    parsed,
+    (client) =>
+      Effect.gen(function* () {
+        const planned = yield* planReset(client, groupId, topics, target)
+        if (planned.length === 0) yield* requireGroup(client, groupId)
+        else if (execute) {
+          yield* refuseLiveGroup(client, groupId)
+          yield* GroupAdmin.setGroupOffsets(client, groupId, planned)
+        }
+        return planned
+      }),
+    topics.map(({ name }) => name)
   )
   if (moves.length === 0) {
     print(`Group ${groupId} has no committed offsets. Specify the topics with --topic.`)

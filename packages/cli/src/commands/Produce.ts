@@ -192,33 +192,36 @@ export async function produce(parsed: Parsed): Promise<number> {
   const whole = switched(parsed, "whole")
   const highest = form.json && !whole ? await checkFiles(sources, form) : 0
   const progress: Progress = { written: 0, upTo: "", inFlight: 0 }
-  await withClient(parsed, (client) =>
-    Effect.gen(function* () {
-      const partitions = yield* partitionsOf(client, topic)
-      if (partition !== undefined && partition >= partitions) {
-        return yield* Effect.fail(
-          usage(
-            `Topic ${topic} has no partition ${partition}: it has ${plural(partitions, "partition")}, numbered from 0.`
+  await withClient(
+    parsed,
+    (client) =>
+      Effect.gen(function* () {
+        const partitions = yield* partitionsOf(client, topic)
+        if (partition !== undefined && partition >= partitions) {
+          return yield* Effect.fail(
+            usage(
+              `Topic ${topic} has no partition ${partition}: it has ${plural(partitions, "partition")}, numbered from 0.`
+            )
           )
-        )
-      }
-      if (highest >= partitions) yield* requirePartition(client, topic, highest)
-      const producer = yield* makeProducer(client, { acks, codec, idempotent: acks === -1 })
-      const sending: Sending = { producer, topic, partitions, partition }
-      for (const source of sources) {
-        const chunks = chunksOf(source, whole, form)
-        while (true) {
-          const next = yield* Effect.tryPromise({ try: () => chunks.next(), catch: asFailure })
-          if (next.done === true) break
-          const { records, end } = next.value
-          const needed = highestPartition(records)
-          if (needed >= partitions) yield* requirePartition(client, topic, needed)
-          progress.inFlight = records.length
-          yield* send(sending, records)
-          Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0 })
         }
-      }
-    })
+        if (highest >= partitions) yield* requirePartition(client, topic, highest)
+        const producer = yield* makeProducer(client, { acks, codec, idempotent: acks === -1 })
+        const sending: Sending = { producer, topic, partitions, partition }
+        for (const source of sources) {
+          const chunks = chunksOf(source, whole, form)
+          while (true) {
+            const next = yield* Effect.tryPromise({ try: () => chunks.next(), catch: asFailure })
+            if (next.done === true) break
+            const { records, end } = next.value
+            const needed = highestPartition(records)
+            if (needed >= partitions) yield* requirePartition(client, topic, needed)
+            progress.inFlight = records.length
+            yield* send(sending, records)
+            Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0 })
+          }
+        }
+      }),
+    [topic]
   ).catch((error: unknown) => {
     if (!(error instanceof CliFailure) || progress.written + progress.inFlight === 0) throw error
     throw new CliFailure(`${error.message}\n${howFar(progress, topic)}`, error.exitCode, { cause: error })

@@ -1,8 +1,10 @@
 /**
  * Writes records to stdout, as raw bytes or as the JSON lines that `produce --json` reads.
  */
+
 import { once } from "node:events"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import type { Template } from "./RecordFormat.ts"
 import { recordAsJson } from "./RecordJson.ts"
 
 export interface OutputForm {
@@ -11,9 +13,12 @@ export interface OutputForm {
   readonly keySeparator: string | undefined
   /** The text after each record. */
   readonly delimiter: string
+  /** The `--format` string, which overrides the other fields. */
+  readonly template?: Template | undefined
 }
 
 const partsOf = (topic: string, partition: number, record: ReadRecord, form: OutputForm): ReadonlyArray<Uint8Array> => {
+  if (form.template !== undefined) return form.template(record, topic, partition)
   if (form.json) return [Buffer.from(`${recordAsJson(topic, partition, record)}\n`)]
   const key = form.keySeparator === undefined ? [] : [record.key ?? new Uint8Array(0), Buffer.from(form.keySeparator)]
   return [...key, record.value ?? new Uint8Array(0), Buffer.from(form.delimiter)]

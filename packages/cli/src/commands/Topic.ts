@@ -15,6 +15,7 @@ import { type Column, renderTable } from "../render/table.ts"
 import { plainAmount } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
 import { print, switched } from "./Flags.ts"
+import { explainUnknownTopic } from "./UnknownTopic.ts"
 import { withClient } from "./WithClient.ts"
 
 export function optionalInt(parsed: Parsed, name: string, max: number, what: string): number | undefined {
@@ -33,25 +34,38 @@ export function pairs(parsed: Parsed, name: string): ReadonlyMap<string, string>
   return found
 }
 
-export async function create(parsed: Parsed): Promise<number> {
-  const name = parsed.arguments[0]!
-  const topic: Admin.NewTopic = {
-    name,
+/** Runs `action` for each topic argument in order, and prints its result. Stops at the first failure. */
+async function forEachTopic(
+  parsed: Parsed,
+  action: (client: KafkaClient, name: string) => Effect.Effect<string, ClientError>
+): Promise<number> {
+  await withClient(parsed, (client) =>
+    Effect.forEach(new Set(parsed.arguments), (name) =>
+      action(client, name).pipe(
+        Effect.map(print),
+        Effect.catch((error) => explainUnknownTopic(client, [name], error))
+      )
+    )
+  )
+  return 0
+}
+
+export function create(parsed: Parsed): Promise<number> {
+  const settings = {
     partitions: optionalInt(parsed, "partitions", 100_000, "a partition count"),
     replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
     configs: pairs(parsed, "config")
   }
-  const made = await withClient(parsed, (client) =>
-    Admin.createTopic(client, topic).pipe(
+  return forEachTopic(parsed, (client, name) =>
+    Admin.createTopic(client, { name, ...settings }).pipe(
+      Effect.map((created) => `Topic ${name} created${sizeOf(created)}.`),
       Effect.catch((error) =>
         error.code === ErrorCode.TOPIC_ALREADY_EXISTS && switched(parsed, "if-not-exists")
-          ? Effect.succeed(undefined)
+          ? Effect.succeed(`Topic ${name} already exists.`)
           : Effect.fail(error)
       )
     )
   )
-  print(made === undefined ? `Topic ${name} already exists.` : `Topic ${name} created${sizeOf(made)}.`)
-  return 0
 }
 
 const sizeOf = (made: Admin.CreatedTopic): string =>
@@ -111,11 +125,14 @@ const describeTopic = (client: KafkaClient, name: string): Effect.Effect<Describ
 
 const TOPIC_SOURCE = 1
 
-export async function describe(parsed: Parsed): Promise<number> {
-  const name = parsed.arguments[0]!
-  const { topic, offsets, configs } = await withClient(parsed, (client) => describeTopic(client, name))
+export const describe = (parsed: Parsed): Promise<number> =>
+  forEachTopic(parsed, (client, name) =>
+    Effect.map(describeTopic(client, name), (described) => renderTopic(name, described, switched(parsed, "json")))
+  )
+
+function renderTopic(name: string, { topic, offsets, configs }: Described, json: boolean): string {
   const own = configs.filter((config) => config.source === TOPIC_SOURCE)
-  if (switched(parsed, "json")) {
+  if (json) {
     const partitions = topic.partitions.map((partition, i) => ({
       partition: partition.partitionIndex,
       leader: partition.leaderId,
@@ -126,11 +143,8 @@ export async function describe(parsed: Parsed): Promise<number> {
       endOffset: offsets[i]?.end ?? null
     }))
     const set = Object.fromEntries(own.map((config) => [config.name, config.value]))
-    print(JSON.stringify({ name, topicId: topic.topicId, internal: topic.isInternal, partitions, configs: set }))
-    return 0
+    return JSON.stringify({ name, topicId: topic.topicId, internal: topic.isInternal, partitions, configs: set })
   }
-  print(`Topic ${name}  id ${topic.topicId}${topic.isInternal ? "  internal" : ""}`)
-  for (const config of own) print(`  ${config.name} = ${config.value ?? ""}`)
   const titles = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END", "RECORDS"]
   const rows = topic.partitions.map((partition, i) => [
     String(partition.partitionIndex),
@@ -142,34 +156,28 @@ export async function describe(parsed: Parsed): Promise<number> {
     String(offsets[i]?.end ?? "-"),
     offsets[i] === undefined ? "-" : String(offsets[i].end - offsets[i].start)
   ])
-  print(
-    renderTable(
-      titles.map((title) => ({ title, align: "right" as const })),
-      rows
-    )
-  )
-  return 0
+  const columns = titles.map((title): Column => ({ title, align: "right" }))
+  return [
+    `Topic ${name}  id ${topic.topicId}${topic.isInternal ? "  internal" : ""}`,
+    ...own.map((config) => `  ${config.name} = ${config.value ?? ""}`),
+    renderTable(columns, rows)
+  ].join("\n")
 }
 
-export async function remove(parsed: Parsed): Promise<number> {
-  const name = parsed.arguments[0]!
-  const deleted = await withClient(parsed, (client) =>
+export const remove = (parsed: Parsed): Promise<number> =>
+  forEachTopic(parsed, (client, name) =>
     Admin.deleteTopic(client, name).pipe(
-      Effect.as(true),
+      Effect.as(`Topic ${name} deleted.`),
       Effect.catch((error) =>
         error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && switched(parsed, "if-exists")
-          ? Effect.succeed(false)
+          ? Effect.succeed(`Topic ${name} does not exist.`)
           : Effect.fail(error)
       )
     )
   )
-  print(deleted ? `Topic ${name} deleted.` : `Topic ${name} does not exist.`)
-  return 0
-}
 
 /** Adds partitions, changes configs, or both. */
-export async function alter(parsed: Parsed): Promise<number> {
-  const name = parsed.arguments[0]!
+export function alter(parsed: Parsed): Promise<number> {
   const partitions = optionalInt(parsed, "partitions", 100_000, "a partition count")
   const sets = [...pairs(parsed, "config")].map(([config, value]) => ({ _tag: "Set", name: config, value }) as const)
   const unsets = (parsed.flags.get("unset") ?? []).map((config) => ({ _tag: "Unset", name: config.trim() }) as const)
@@ -177,17 +185,16 @@ export async function alter(parsed: Parsed): Promise<number> {
   if (partitions === undefined && changes.length === 0) {
     throw usage("Specify a change with --partitions N, --config NAME=VALUE or --unset NAME.")
   }
-  await withClient(parsed, (client) =>
-    Effect.gen(function* () {
-      if (changes.length > 0) yield* ConfigAdmin.alterConfigs(client, { kind: "topic", name }, changes)
-      if (partitions !== undefined) yield* Admin.addPartitions(client, name, partitions)
-    })
-  )
   const changed = [
     ...(partitions === undefined ? [] : [plural(partitions, "partition")]),
     ...sets.map(({ name: config, value }) => `${config} = ${value}`),
     ...unsets.map(({ name: config }) => `the default ${config}`)
   ]
-  print(`Topic ${name} now has ${changed.join(", ")}.`)
-  return 0
+  return forEachTopic(parsed, (client, name) =>
+    Effect.gen(function* () {
+      if (changes.length > 0) yield* ConfigAdmin.alterConfigs(client, { kind: "topic", name }, changes)
+      if (partitions !== undefined) yield* Admin.addPartitions(client, name, partitions)
+      return `Topic ${name} now has ${changed.join(", ")}.`
+    })
+  )
 }

@@ -1,14 +1,18 @@
 /**
  * Runs a command with an admin client, and turns the client's errors into messages for the terminal.
  */
+
 import { readFileSync } from "node:fs"
 import type { AdminApi, AdminError } from "../admin/AdminApi.ts"
+import { localAdminAddress } from "../admin/LocalCluster.ts"
 import { connectAdmin } from "../admin/promises.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { plainAmount } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
 import { readText } from "./ClientAccess.ts"
+
+const DEFAULT_ADDRESS = "127.0.0.1:9094"
 
 export interface AdminTarget {
   readonly admin: AdminApi
@@ -47,7 +51,8 @@ function trust(file: string | undefined): void {
 }
 
 export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Promise<void>): Promise<number> {
-  const address = textOf(parsed, "admin", "CHRONIK_ADMIN") ?? "127.0.0.1:9094"
+  const given = textOf(parsed, "admin", "CHRONIK_ADMIN")
+  const address = given ?? (await localAdminAddress(DEFAULT_ADDRESS)) ?? DEFAULT_ADDRESS
   if (!/^(https?:\/\/\S+|(\[[^\]\s]+\]|[^:\s]+):\d{1,5})$/.test(address)) {
     throw usage(`--admin must be HOST:PORT, such as 127.0.0.1:9094, but is "${address}".`)
   }
@@ -59,7 +64,8 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
   // Lets `events | head` exit cleanly.
   process.stdout.on("error", () => process.exit(0))
   try {
-    await run({ admin: at(address), address, at })
+    // Without an address, the client looks for `cluster dev` itself, and does not send it a token that may be another node's.
+    await run({ admin: given === undefined ? connectAdmin({ key }) : at(given), address, at })
     return 0
   } catch (error) {
     throw isAdminError(error) ? new CliFailure(sentence(error, address), EXIT_FAILED, { cause: error }) : error

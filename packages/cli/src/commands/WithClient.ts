@@ -1,25 +1,31 @@
 /**
  * Runs a command with a Kafka client, and turns the client's errors into messages for the terminal.
  */
+
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import { type KafkaClient, makeKafkaClient, parseBootstrap } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as Scope from "effect/Scope"
+import { localBootstrap } from "../admin/LocalCluster.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { plainAmount } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
 import { accessOf } from "./ClientAccess.ts"
+import { explainUnknownTopic } from "./UnknownTopic.ts"
 
 const DEFAULT_BOOTSTRAP = "127.0.0.1:9092"
 const DEFAULT_TIMEOUT_SECONDS = "30"
 const PASS_OVER_MS = 2_000
 
+/** An empty variable counts as unset. */
+const givenBootstrap = (parsed: Parsed): string | undefined =>
+  parsed.flags.get("bootstrap-server")?.[0] ?? (process.env.CHRONIK_BOOTSTRAP_SERVER || undefined)
+
 export function bootstrapOf(parsed: Parsed): string {
-  // An empty variable counts as unset.
-  const text = parsed.flags.get("bootstrap-server")?.[0] ?? (process.env.CHRONIK_BOOTSTRAP_SERVER || DEFAULT_BOOTSTRAP)
+  const text = givenBootstrap(parsed) ?? localBootstrap() ?? DEFAULT_BOOTSTRAP
   if (parseBootstrap(text) === undefined) {
     throw usage(
       `--bootstrap-server must be a comma-separated list of HOST:PORT, such as 127.0.0.1:9092, but is "${text}".`
@@ -33,10 +39,14 @@ export function timeoutOf(parsed: Parsed): number {
   return 1_000 * readInt(plainAmount("timeout.seconds", text), "--timeout", 1, 3_600, "a number of seconds")
 }
 
-/** Runs `program` to completion. The first signal interrupts it and lets it clean up; the second exits immediately. */
+/**
+ * Runs `program` to completion. The first signal interrupts it and lets it clean up; the second exits immediately. `topics` are the
+ * topic names that the user gave, for a "Did you mean" message.
+ */
 export async function withClient<A>(
   parsed: Parsed,
-  program: (client: KafkaClient) => Effect.Effect<A, ClientError | CliFailure, Scope.Scope>
+  program: (client: KafkaClient) => Effect.Effect<A, ClientError | CliFailure, Scope.Scope>,
+  topics: ReadonlyArray<string> = []
 ): Promise<A> {
   const bootstrap = bootstrapOf(parsed)
   const access = await accessOf(parsed)
@@ -59,7 +69,9 @@ export async function withClient<A>(
     onWaiting,
     ...access
   }
-  const exit = await Effect.runPromiseExit(Effect.scoped(Effect.flatMap(makeKafkaClient(options), program)), {
+  const explained = (client: KafkaClient) =>
+    Effect.catch(program(client), (error) => explainUnknownTopic(client, topics, error))
+  const exit = await Effect.runPromiseExit(Effect.scoped(Effect.flatMap(makeKafkaClient(options), explained)), {
     signal: abort.signal
   })
   process.off("SIGINT", onSignal)
@@ -69,19 +81,22 @@ export async function withClient<A>(
   const error = Cause.squash(exit.cause)
   if (error instanceof CliFailure) throw error
   throw isClientError(error)
-    ? new CliFailure(sentence(error, bootstrap, access.login === undefined), EXIT_FAILED, { cause: error })
+    ? new CliFailure(sentence(error, connectAdvice(parsed, bootstrap), access.login === undefined), EXIT_FAILED, {
+        cause: error
+      })
     : error
 }
 
 const isClientError = (error: unknown): error is ClientError =>
   error instanceof Error && "_tag" in error && error._tag === "ClientError"
 
-const sentence = (error: ClientError, bootstrap: string, anonymous: boolean): string =>
-  error.kind === "closed" && anonymous
-    ? `${error.message} The broker may require authentication. If so, pass --user.`
-    : error.kind === "connect"
-      ? `${error.message} Is a broker running at ${bootstrap}? Start one with "chronik-effect serve", or pass ` +
-        "another address with --bootstrap-server."
-      : error.message.endsWith(".")
-        ? error.message
-        : `${error.message}.`
+const connectAdvice = (parsed: Parsed, bootstrap: string): string =>
+  givenBootstrap(parsed) === undefined && localBootstrap() !== undefined
+    ? 'A node of the running "cluster dev" is down. Start it with "chronik-effect cluster dev restart NODE".'
+    : `Is a broker running at ${bootstrap}? Start one with "chronik-effect serve", or pass another address with --bootstrap-server.`
+
+function sentence({ kind, message }: ClientError, advice: string, anonymous: boolean): string {
+  if (kind === "closed" && anonymous) return `${message} The broker may require authentication. If so, pass --user.`
+  if (kind === "connect") return `${message} ${advice}`
+  return message.endsWith(".") ? message : `${message}.`
+}

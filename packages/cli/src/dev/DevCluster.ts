@@ -4,6 +4,7 @@
  * They are ordinary nodes, started by `serve` with the flags that an operator would use. The only difference is that
  * the default replication factor is the number of nodes, up to three.
  */
+
 import { randomBytes } from "node:crypto"
 import { existsSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -12,6 +13,7 @@ import { CliFailure } from "../CliFailure.ts"
 import { brokerNameOfVariable } from "../settings/BrokerSettings.ts"
 import { restrictsClients } from "../settings/Protection.ts"
 import type { Answer, Order } from "./DevControl.ts"
+import { listCluster } from "./DevListing.ts"
 import { DevNode } from "./DevNode.ts"
 
 export interface DevClusterOptions {
@@ -63,6 +65,7 @@ export class DevCluster {
   readonly nodes: ReadonlyArray<DevNode>
   readonly #tell: DevClusterOptions["tell"]
   #stopping: Promise<void> | undefined
+  #updateListing: (() => void) | undefined
 
   constructor({ nodes, kafkaPort, directory, set, tell }: DevClusterOptions) {
     this.#tell = tell
@@ -86,7 +89,8 @@ export class DevCluster {
           carry: (order) => this.carry(order),
           states: () => this.nodes.map(({ node, state }) => ({ node, state }))
         },
-        ended: (reason) => tell(made, `exited unexpectedly: ${reason}`)
+        ended: (reason) => tell(made, `exited unexpectedly: ${reason}`),
+        changed: () => this.#updateListing?.()
       })
       return made
     })
@@ -100,6 +104,7 @@ export class DevCluster {
   async start(): Promise<void> {
     try {
       await Promise.all(this.nodes.map((node) => this.#startOne(node)))
+      this.#updateListing = listCluster(this.nodes)
     } catch (error) {
       if (this.#stopping !== undefined) return
       await this.stop()
@@ -108,7 +113,7 @@ export class DevCluster {
   }
 
   async #startOne(node: DevNode): Promise<void> {
-    this.#tell(node, `ready in ${await node.start()}, pid ${node.pid}`)
+    this.#tell(node, `ready in ${await node.start()}, pid ${node.pid}, console http://${node.admin}/`)
   }
 
   readonly carry = async ({ action, node: id }: Order): Promise<Answer> => {

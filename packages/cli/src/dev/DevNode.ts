@@ -22,9 +22,12 @@ export interface DevNodeOptions {
   readonly terminal: DevTerminal
   /** Called when the node exits unexpectedly. */
   readonly ended: (reason: string) => void
+  /** Called after every change of `state`. */
+  readonly changed: () => void
 }
 
 const READY = /^chronik-effect \S+ ready in (.+)$/m
+const ADMIN = /^ {2}console +http:\/\/([^/\s]+)\//m
 /** The amount of recent output that is kept to explain an exit. */
 const TAIL_CHARACTERS = 8_192
 /** How long to wait for a node's last output after it exits. Another process may be holding its pipes open. */
@@ -49,13 +52,24 @@ export class DevNode {
   #tail = ""
   /** Whether the exit was requested and needs no explanation. */
   #expected = false
-  state: DevState = "stopped"
+  #state: DevState = "stopped"
+  /** The admin address as `host:port`, from the node's banner. Empty until the node is first ready. */
+  admin = ""
 
   constructor(options: DevNodeOptions) {
     this.#options = options
     this.node = options.node
     this.kafkaPort = options.kafkaPort
     this.logFile = options.logFile
+  }
+
+  get state(): DevState {
+    return this.#state
+  }
+
+  #enter(state: DevState): void {
+    this.#state = state
+    this.#options.changed()
   }
 
   get pid(): number | undefined {
@@ -79,15 +93,17 @@ export class DevNode {
     answerNode(child, this.#options.terminal)
     this.#tail = ""
     this.#expected = false
-    this.state = "starting"
+    this.#enter("starting")
     return new Promise((ready, failed) => {
       const read = (text: string) => {
         appendFileSync(this.logFile, text)
         this.#tail = (this.#tail + text).slice(-TAIL_CHARACTERS)
         if (this.state !== "starting") return
         const found = READY.exec(this.#tail)
-        if (found === null) return
-        this.state = "ready"
+        const admin = ADMIN.exec(this.#tail)
+        if (found === null || admin === null) return
+        this.admin = admin[1]!
+        this.#enter("ready")
         ready(found[1]!)
       }
       child.stdout!.setEncoding("utf8").on("data", read)
@@ -96,7 +112,7 @@ export class DevNode {
         const over = (how: string) => {
           const before = this.state
           if (before === "stopped" || this.#child !== child) return
-          this.state = "stopped"
+          this.#enter("stopped")
           gone()
           if (before === "starting") failed(new Error(`Node ${this.node} did not start: ${this.#reason(how)}`))
           else if (!this.#expected) this.#options.ended(this.#reason(how))
@@ -136,17 +152,17 @@ export class DevNode {
 
   pause(): void {
     this.#child?.kill("SIGSTOP")
-    this.state = "paused"
+    this.#enter("paused")
   }
 
   /** Disconnects the node from the other nodes, or reconnects it. */
   cut(isCut: boolean): void {
     tellCut(this.#child!, isCut)
-    this.state = isCut ? "cut" : "ready"
+    this.#enter(isCut ? "cut" : "ready")
   }
 
   resume(): void {
     this.#child?.kill("SIGCONT")
-    this.state = "ready"
+    this.#enter("ready")
   }
 }

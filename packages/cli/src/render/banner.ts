@@ -43,6 +43,10 @@ function recovered(report: StartReport): string {
   return `${what} after a crash: ${frames}${torn}`
 }
 
+/** A wildcard address cannot be opened in a browser, but it includes the loopback address. */
+const consoleUrl = ({ host, port }: NonNullable<StartReport["admin"]>): string =>
+  `http://${address(host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host, port)}/`
+
 function admin({ host, port, insteadOf, keyFile }: NonNullable<StartReport["admin"]>): string {
   const moved = insteadOf === undefined ? "" : ` (port ${insteadOf} is in use)`
   return `${address(host, port)}${moved}${keyFile === undefined ? "" : `, token in ${keyFile}`}`
@@ -76,7 +80,12 @@ export function renderBanner(report: StartReport, paint: Paint = plain): string 
   const safe = report.durability === "durable"
   const rows: ReadonlyArray<readonly [string, string]> = [
     ...kafka(report),
-    ...(report.admin === undefined ? [] : [["admin", admin(report.admin)] as const]),
+    ...(report.admin === undefined
+      ? []
+      : ([
+          ["admin", admin(report.admin)],
+          ["console", consoleUrl(report.admin)]
+        ] as const)),
     ...open(report.listeners).map((text) => ["access", paint("yellow", text)] as const),
     ["data", report.dataDir ?? "none"],
     ["durability", paint(safe ? "green" : "yellow", durability(report))],

@@ -4,14 +4,18 @@ import { didYouMean, editDistance, nearest } from "../../src/args/Suggest.ts"
 import { CliFailure, EXIT_USAGE } from "../../src/CliFailure.ts"
 import { renderHelp } from "../../src/render/help.ts"
 
+const examples: Command["examples"] = [["Start", "chronik-effect serve"]]
+
 const tree: Command = {
   name: "chronik-effect",
   doc: "root",
+  examples,
   flags: [],
   subcommands: [
     {
       name: "serve",
       doc: "Start",
+      examples,
       flags: [
         { name: "kafka-port", alias: "p", value: "PORT", doc: "Port", fallback: "9092" },
         { name: "ephemeral", doc: "Memory" },
@@ -21,8 +25,11 @@ const tree: Command = {
     {
       name: "topic",
       doc: "Topics",
+      examples,
       flags: [],
-      subcommands: [{ name: "create", doc: "Create", flags: [], arguments: [{ name: "topic", doc: "the name" }] }]
+      subcommands: [
+        { name: "create", doc: "Create", examples, flags: [], arguments: [{ name: "topic", doc: "the name" }] }
+      ]
     }
   ]
 }
@@ -62,10 +69,10 @@ describe("parse", () => {
     [["serve", "--kafka-port", "--ephemeral"], 'The flag "--kafka-port" needs a value'],
     [["serve", "-p", "1", "--kafka-port", "2"], "is given twice"],
     [["serve", "--ephemeral=maybe"], "is a switch"],
-    [["serve", "extra"], '"extra" is one too many'],
-    [["topic", "create"], "needs a <topic>"],
+    [["serve", "extra"], 'Unexpected argument "extra"'],
+    [["topic", "create"], "Missing argument <topic>"],
     [["topic", "crate"], 'Did you mean "create"?']
-  ])("%j is refused with a sentence", (argv, sentence) => {
+  ])("%j is rejected with a message", (argv, sentence) => {
     const error = failure(argv)
     expect(error.message).toContain(sentence)
     expect(error.exitCode).toBe(EXIT_USAGE)
@@ -90,7 +97,7 @@ describe("help", () => {
   it("names every flag with its default", () => {
     const page = renderHelp(tree.subcommands![0]!, ["serve"])
     expect(page).toContain("Usage: chronik-effect serve [flags]")
-    expect(page).toMatch(/-p, --kafka-port <PORT> +Port \(default 9092\)/)
+    expect(page).toMatch(/-p, --kafka-port <PORT> +Port \(default: 9092\)/)
     expect(page).toMatch(/--set <NAME=VALUE> +Config \(repeatable\)/)
   })
 })

@@ -69,7 +69,7 @@ test("a broker without an authorizer says that it has none", async () => {
   expect([printed.code, printed.stderr]).toEqual([1, expect.stringContaining("everybody may do everything")])
 })
 
-test("--user with a plain name is the login, and with User: a resource", async () => {
+test("--user names the SASL user; --user-principal, or --user with a principal, names a resource", async () => {
   const directory = mkdtempSync(join(tmpdir(), "chronik-acl-"))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   writeFileSync(join(directory, "password"), "secret")
@@ -82,10 +82,16 @@ test("--user with a plain name is the login, and with User: a resource", async (
     rowsOf((await commandLine("acl", ...words, ...login)).stdout)
   await asRoot("add", "bob", "all", "--topic", "orders")
   await asRoot("add", "bob", "create-tokens", "--user", "User:alice")
+  await asRoot("add", "bob", "create-tokens", "--user-principal", "carol", "--user-principal", "User:dave")
   expect(
     (await asRoot("list"))
       .slice(1)
       .map((row) => row.slice(2, 5).join(" "))
       .sort()
-  ).toEqual(["all topic orders", "create-tokens user User:alice"])
+  ).toEqual([
+    "all topic orders",
+    "create-tokens user User:alice",
+    "create-tokens user User:carol",
+    "create-tokens user User:dave"
+  ])
 })

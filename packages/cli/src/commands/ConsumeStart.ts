@@ -1,0 +1,36 @@
+/** `consume --from`: where reading starts in each partition. */
+import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
+import type { StartAt } from "@chronik-effect/server/client/kafka/TopicReader.ts"
+import { usage } from "../CliFailure.ts"
+import { plainAmount } from "../settings/Quantity.ts"
+
+/** The smallest number with 13 digits, which is September 2001 in epoch milliseconds. */
+const EPOCH_MS_MIN = 10 ** 12
+
+const at = (timestampMs: number): StartAt => ({ _tag: "Time", timestampMs })
+
+/** Parses `earliest`, `latest`, `42`, `-10`, `-1h` or `2026-12-18T10:00:00Z`. See `resolveEpochMs` for epoch milliseconds. */
+export function startOf(text: string, nowMs: number = Date.now()): StartAt {
+  const word = text.trim()
+  if (word === "earliest" || word === "beginning") return at(Admin.EARLIEST)
+  if (word === "latest" || word === "end") return at(Admin.LATEST)
+  if (/^-\d{1,15}$/.test(word)) return { _tag: "Last", count: -Number(word) }
+  if (/^\d{1,15}$/.test(word)) return { _tag: "Offset", offset: Number(word) }
+  if (/^-.*[a-z]$/i.test(word)) {
+    const agoMs = plainAmount("time.ms", word.slice(1))
+    // Negative timestamps have special meanings in Kafka.
+    if (/^\d+$/.test(agoMs)) return at(Math.max(0, nowMs - Number(agoMs)))
+  } else if (/\b\d{4}\b/.test(word) && Number.isNaN(Number(word)) && !Number.isNaN(Date.parse(word))) {
+    // A date needs a year, because `Date.parse` also accepts text such as "1.5".
+    return at(Math.max(0, Date.parse(word)))
+  }
+  throw usage(
+    `--from must be earliest, latest, an offset, -N, a time ago (-1h), a time (2026-12-18T10:00:00Z) or epoch milliseconds, but is "${text}".`
+  )
+}
+
+/** Treats a number with 13 or more digits as epoch milliseconds, unless the topic's offsets are that large too. */
+export const resolveEpochMs = (start: StartAt, endOffsets: Iterable<number>): StartAt =>
+  start._tag === "Offset" && start.offset >= EPOCH_MS_MIN && [...endOffsets].every((end) => end < EPOCH_MS_MIN)
+    ? at(start.offset)
+    : start

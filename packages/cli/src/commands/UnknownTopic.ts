@@ -1,0 +1,26 @@
+/** Explains UNKNOWN_TOPIC_OR_PARTITION when the cause is a topic name that the user gave. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { listTopics } from "@chronik-effect/server/client/kafka/Admin.ts"
+import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import * as Effect from "effect/Effect"
+import { didYouMean } from "../args/Suggest.ts"
+import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
+
+/** Fails with a "Did you mean" message if one of `topics` does not exist, and with the original error otherwise. */
+export const explainUnknownTopic = (
+  client: KafkaClient,
+  topics: ReadonlyArray<string>,
+  error: ClientError | CliFailure
+): Effect.Effect<never, ClientError | CliFailure> =>
+  Effect.gen(function* () {
+    if (error instanceof CliFailure || error.code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || topics.length === 0) {
+      return yield* Effect.fail(error)
+    }
+    const known = (yield* Effect.mapError(listTopics(client), () => error)).map(({ name }) => name ?? "")
+    const missing = topics.find((topic) => !known.includes(topic))
+    if (missing === undefined) return yield* Effect.fail(error)
+    const advice = didYouMean(missing, known) || ' "chronik-effect topic list" shows the existing topics.'
+    const message = `Topic ${missing} does not exist (UNKNOWN_TOPIC_OR_PARTITION).${advice}`
+    return yield* Effect.fail(new CliFailure(message, EXIT_FAILED, { cause: error }))
+  })

@@ -1,0 +1,38 @@
+/** Writes the file through which clients find a running `cluster dev` (`admin/LocalCluster`). */
+import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs"
+import { dirname } from "node:path"
+import { clusterFile, type LocalCluster } from "../admin/LocalCluster.ts"
+import { isPrivateFolder } from "../admin/LocalKey.ts"
+import type { DevNode } from "./DevNode.ts"
+
+/**
+ * Lists the nodes until this process exits, and returns the function that updates the list. Call this only after the nodes have bound
+ * their ports: a cluster that fails to start must not replace the file of the cluster that owns them.
+ */
+export function listCluster(nodes: ReadonlyArray<DevNode>): () => void {
+  const file = clusterFile(nodes[0]!.kafkaPort)
+  const update = (): void => {
+    const cluster: LocalCluster = {
+      pid: process.pid,
+      nodes: nodes.map(({ kafkaPort, admin, state }) => ({
+        kafka: `127.0.0.1:${kafkaPort}`,
+        admin,
+        ready: state === "ready"
+      }))
+    }
+    try {
+      mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
+      if (!isPrivateFolder(dirname(file))) throw new Error("other users have access to its folder")
+      writeFileSync(`${file}.tmp`, JSON.stringify(cluster))
+      renameSync(`${file}.tmp`, file)
+      if (!process.listeners("exit").includes(remove)) process.once("exit", remove)
+    } catch (error) {
+      process.stderr.write(
+        `warning: Cannot write ${file}: ${(error as Error).message}. Other commands need --admin to find this cluster.\n`
+      )
+    }
+  }
+  const remove = (): void => rmSync(file, { force: true })
+  update()
+  return update
+}
