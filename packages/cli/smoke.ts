@@ -16,9 +16,9 @@ import { Kafka, logLevel } from "kafkajs"
 const STARTS = 11
 /** Each start is compared with an empty program beside it. Usual: 4 in memory, 5 on a disk. */
 const START_RATIO_MAX = 9
-/** Far more than a stop takes: whoever is still there then has not heard of it. */
+/** Far longer than a shutdown takes. A broker that is still running by then has missed the signal. */
 const STOP_MS_MAX = 20_000
-/** ApiVersions v0: the smallest question that only a Kafka server answers. */
+/** ApiVersions v0: the smallest request that only a Kafka server responds to. */
 const QUESTION = Buffer.from([0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff])
 
 const REPOSITORY = resolve(import.meta.dirname, "../..")
@@ -35,14 +35,14 @@ function install(): void {
   const chunks = join(folder, "node_modules/chronik-effect/packages/cli/dist/chunks")
   const terminal = readdirSync(chunks).find((name) => name.startsWith("ClusterDev-"))
   check(terminal !== undefined, "`cluster dev` has a chunk of its own")
-  // Its nodes start when it has been loaded. What it shares with them belongs to BASE in build.ts.
+  // The nodes start only after this chunk has loaded. Code that it shares with them must match `LINE` in build.ts.
   const loadsBroker = readFileSync(join(chunks, terminal), "utf8").includes('require("./node-')
   check(!loadsBroker, "the terminal of `cluster dev` does not load the broker")
   console.log(`packed ${(packed.size / 1_000).toFixed(0)} kB, ${packed.entryCount} files`)
 }
 
 function check(holds: boolean, sentence: string): asserts holds {
-  if (!holds) throw new Error(`Not so: ${sentence}.`)
+  if (!holds) throw new Error(`Check failed: ${sentence}.`)
 }
 
 async function answered(port: number, child: ChildProcess): Promise<void> {
@@ -131,9 +131,9 @@ async function useIt(): Promise<void> {
       "kafkajs consumes what it produced, in order"
     )
     const flags = ["--mode", "produce", "--duration", "1", "--warm-up", "0", "--quiet"]
-    // Exits with 1, and so throws, when what it reads back is not what it wrote.
+    // bench exits with 1, and so this throws, if the records read back differ from the records written.
     execFileSync(process.execPath, [launcher, "bench", "-b", `127.0.0.1:${port}`, ...flags], { timeout: 60_000 })
-    // To npx alone, as a script does with `kill $!`: the broker must not stay behind.
+    // Signal only npx, as a script does with `kill $!`. The broker must exit too.
     child.kill("SIGTERM")
     await exit(child)
     const deadline = performance.now() + STOP_MS_MAX
@@ -146,7 +146,7 @@ async function useIt(): Promise<void> {
   }
 }
 
-/** `chronik-effect/testing` as an installed package, in a program of a user. */
+/** Uses `chronik-effect/testing` from the installed package, as a user's program would. */
 function embedIt(): void {
   const program = `
     import { startBroker } from "chronik-effect/testing"

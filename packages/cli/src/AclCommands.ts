@@ -32,7 +32,8 @@ const COMMON: ReadonlyArray<Flag> = [
 ]
 const PATTERNS =
   "Choose resources with --topic, --group and the other resource flags. A name can be a prefix such as 'orders-*', or '*' for all names."
-const USER_AS_RESOURCE = "A --user value that contains a colon or ends in * is treated as --user-principal."
+const USER_AS_RESOURCE =
+  "--user sets the user that this command authenticates as. For compatibility, a --user value that contains a colon or ends in * is read as --user-principal instead."
 
 export const acl: Command = {
   name: "acl",
@@ -66,9 +67,9 @@ export const acl: Command = {
         ...COMMON
       ],
       examples: [
-        ["A producer needs write on its topics", "chronik-effect acl add alice write --topic orders"],
+        ["Allow alice to produce to a topic", "chronik-effect acl add alice write --topic orders"],
         [
-          "A consumer needs read on its topics and its group",
+          "Allow bob to consume: a consumer needs access to its topics and its group",
           "chronik-effect acl add bob read --topic 'orders-*' --group billing"
         ]
       ],

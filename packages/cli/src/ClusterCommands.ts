@@ -15,7 +15,9 @@ const TOPIC: Argument = { name: "topic", doc: "Topic name" }
 const devOrder = (name: string, doc: string, example: string): Command => ({
   name,
   doc,
-  notes: ['Run this in a second terminal while "cluster dev" is running, with the same --data-dir.'],
+  notes: [
+    'Run this in a second terminal while "cluster dev" is running. Use the same working directory, or pass the same --data-dir.'
+  ],
   arguments: [NODE],
   flags: [DEV_DIRECTORY],
   examples: [[example, `chronik-effect cluster dev ${name} 2`]],
@@ -98,7 +100,7 @@ export const cluster: Command = {
     },
     {
       name: "reassign",
-      doc: "Move a topic's replicas or change their number",
+      doc: "Move a topic's replicas or change its replication factor",
       notes: [
         'Specify one of --replicas, --replication-factor and --cancel. The topic stays available while its records are copied. "cluster status" shows the progress.'
       ],
@@ -168,8 +170,10 @@ export const cluster: Command = {
     },
     {
       name: "conflict",
-      doc: "Print records that a node saved before truncating",
-      notes: ['Prints one JSON line per record, in the format that "produce --json" reads.'],
+      doc: "Print records that a node truncated from its log",
+      notes: [
+        'Before a node truncates conflicting records, it saves them to a file. This command prints that file as one JSON line per record, in the format that "produce --json" reads.'
+      ],
       arguments: [{ name: "file", doc: "A file under conflicts/ or truncated/ in a data directory" }],
       flags: [],
       examples: [
@@ -184,7 +188,7 @@ export const cluster: Command = {
       name: "dev",
       doc: "Run a local multi-node cluster for development",
       notes: [
-        "Each node is a separate process. A node's peer port is its Kafka port plus 1000, and its admin port (with the web console) is its Kafka port plus 2000. With the default ports, the other commands find the cluster without flags.",
+        'Each node is a separate process. A node\'s peer port is its Kafka port plus 1000, and its admin port (with the web console) is its Kafka port plus 2000. With the default ports, commands such as "topic", "trace" and "top" find the cluster without flags.',
         "Ctrl-C stops all nodes. The data is kept for the next start. The commands below inject faults into a running cluster."
       ],
       flags: [
@@ -193,7 +197,7 @@ export const cluster: Command = {
         {
           name: "kafka-port",
           value: "PORT",
-          doc: "Kafka port of node 1; the other nodes use the following ports",
+          doc: "Kafka port of node 1; node 2 uses the next port, and so on",
           fallback: "9092"
         },
         {

@@ -101,15 +101,14 @@ export const topic: Command = {
 export const produce: Command = {
   name: "produce",
   doc: "Write records to a topic from standard input or files",
-  notes: ["By default, each input line becomes the value of one record."],
+  notes: ["By default, each input line becomes the value of one record. The file name - means standard input."],
   arguments: [TOPIC],
   flags: [
     {
       name: "file",
       alias: "f",
       value: "FILE",
-      doc: "Read from this file; - means standard input",
-      fallback: "standard input",
+      doc: "Read from this file instead of standard input",
       repeated: true
     },
     { name: "whole", doc: "Send each file as one record" },
@@ -156,7 +155,7 @@ export const consume: Command = {
     {
       name: "from",
       value: "POSITION",
-      doc: "Where to start in each partition: earliest (or beginning), latest (or end), an offset, -N for the last N offsets, a time ago such as -1h, an ISO 8601 time, or epoch milliseconds",
+      doc: "Where to start in each partition: earliest (or beginning), latest (or end), an offset, -N for the last N offsets, a relative time such as -1h, an ISO 8601 time, or epoch milliseconds",
       fallback: "earliest"
     },
     { name: "follow", alias: "f", doc: "Keep waiting for new records" },

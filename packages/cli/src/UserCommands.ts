@@ -35,7 +35,7 @@ export const user: Command = {
       doc: "Add a user who can authenticate with SCRAM or PLAIN",
       notes: [
         "Add a cluster's first user with --data-dir, because no user can authenticate yet.",
-        "The password cannot be passed as an argument, because other users of the host can see arguments."
+        "The password cannot be passed as an argument, because other users of the host could see it in the process list."
       ],
       arguments: NAME,
       flags: SET_PASSWORD,

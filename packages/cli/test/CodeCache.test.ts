@@ -19,7 +19,7 @@ const program = () => {
   return { source, code: join(folder, "chronik-effect-one.cjs.code"), start }
 }
 
-test("the next start finds the code, unless the source is another one of the same length", () => {
+test("the next start uses the cached code, unless the source has changed at the same length", () => {
   const { source, start } = program()
   expect(start()).toEqual([1, true])
   writeFileSync(source, "module.exports = 2")
@@ -29,15 +29,15 @@ test("the next start finds the code, unless the source is another one of the sam
 test.each([
   ["is empty", (path: string) => writeFileSync(path, "")],
   ["is damaged", (path: string) => writeFileSync(path, readFileSync(path).fill(7, 80))],
-  ["others may write", (path: string) => chmodSync(path, 0o666)]
-])("code that %s is made anew", (_, spoil) => {
+  ["is writable by other users", (path: string) => chmodSync(path, 0o666)]
+])("cached code that %s is recompiled", (_, spoil) => {
   const { code, start } = program()
   spoil(code)
   expect(start()).toEqual([1, false])
   expect(start()).toEqual([1, true])
 })
 
-test("a folder that cannot be written to is no failure", () => {
+test("an unwritable folder is not an error", () => {
   const { source, start } = program()
   expect(start(join(source, "below"))).toEqual([1, false])
 })

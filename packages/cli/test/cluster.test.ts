@@ -1,5 +1,5 @@
 /**
- * `cluster dev` as a user has it: three real processes behind one terminal, and orders from another one.
+ * `cluster dev` as a user runs it: three real processes in one terminal, and commands from another.
  */
 import { once } from "node:events"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
@@ -35,14 +35,14 @@ describe("cluster dev", { timeout: PATIENCE_MS }, () => {
     await cluster.statusWhere(({ healthy }) => healthy)
   })
 
-  it("is one for a directory, and stops all on a signal", async () => {
+  it("allows one cluster per directory, and stops all nodes on a signal", async () => {
     const port = String(cluster.port)
     const second = await cluster.run("cluster", "dev", "--kafka-port", port, "--data-dir", cluster.directory)
-    expect(second).toMatchObject({ code: 1, stderr: expect.stringContaining("runs in") })
+    expect(second).toMatchObject({ code: 1, stderr: expect.stringContaining("is already running in") })
     cluster.terminal.kill("SIGINT")
     const [code] = await once(cluster.terminal, "close")
     expect(code).toBe(0)
     expect(await isFree(cluster.port + 1)).toBe(true)
-    expect((await cluster.order("kill", 1)).stderr).toContain("No cluster runs in")
+    expect((await cluster.order("kill", 1)).stderr).toContain("No cluster is running in")
   })
 })

@@ -1,5 +1,5 @@
 /**
- * The launcher on a Node that is too old: it must be parsed by it, and say one sentence.
+ * The launcher on a Node that is too old: that Node must be able to parse it, and it prints one message.
  */
 import { execFileSync, spawnSync } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
@@ -28,11 +28,11 @@ it.each(["12.22.12", "20.20.2", "22.18.9"])("names the Node that is needed when 
   }
 })
 
-it("goes on with a Node that is new enough", () => {
+it("runs on a supported Node", () => {
   expect(execFileSync(process.execPath, [LAUNCHER, "--version"], { encoding: "utf8" })).toMatch(/^\d+\.\d+\.\d+\n$/)
 })
 
-it("is written in the JavaScript of old Nodes", () => {
+it("uses only syntax that old Node versions can parse", () => {
   const code = readFileSync(LAUNCHER, "utf8").replace(/\/\*[\s\S]*?\*\//g, "")
   expect(code).not.toMatch(/=>|\b(const|let|class|async|await|import)\b|\?\.|\?\?|\.\.\.|`[^`]*\$\{/)
 })

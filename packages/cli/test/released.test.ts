@@ -1,5 +1,5 @@
 /**
- * Names that programs and scripts rely on. `released.txt` only grows: `REWRITE=1` adds what is new, and takes nothing out.
+ * Names that programs and scripts rely on. `released.txt` only grows: `REWRITE=1` adds new names and removes none.
  */
 import { readFileSync, writeFileSync } from "node:fs"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"

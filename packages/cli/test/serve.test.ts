@@ -1,5 +1,5 @@
 /**
- * The program as a user starts it: real processes, from the launcher on.
+ * The program as a user starts it: real processes, started through the launcher.
  */
 import { type ChildProcess, spawn } from "node:child_process"
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
@@ -42,7 +42,7 @@ interface Serving extends AsyncDisposable {
   readonly end: Promise<Ended>
 }
 
-/** A broker in a process of its own, ready. */
+/** Starts a broker in its own process and waits until it is ready. */
 async function serve(...args: ReadonlyArray<string>): Promise<Serving> {
   const child = start(["serve", "--kafka-port", "0", "--log-format", "json", ...args])
   const end = ended(child)
@@ -134,7 +134,7 @@ describe("chronik-effect", () => {
     expect((await run(["topic", "describe", "kept", "-b", again.bootstrap])).code).toBe(0)
   })
 
-  it("says in one sentence what is wrong, and how to go on", async () => {
+  it("prints one line that says what is wrong and what to do", async () => {
     await using broker = await serve("--ephemeral")
     const port = broker.bootstrap.split(":")[1]!
     const broken = join(folder, "broken.toml")
@@ -145,11 +145,11 @@ describe("chronik-effect", () => {
       [["serve", "--ephemeral", "--kafka-port", port], `Port ${port} on 127.0.0.1 is in use by another process`],
       [["serve", "--ephemeral", "--kafka-port", "0", "--admin-port", port], "choose another port with --admin-port"],
       [["serve", "--data-dir", occupied, "--kafka-port", "0"], "is not a directory"],
-      [["serve", "--ephemeral", "--host", "203.0.113.1", "--kafka-port", "0"], "is not an address of this machine"],
+      [["serve", "--ephemeral", "--host", "203.0.113.1", "--kafka-port", "0"], "is not an address of this host"],
       [["serve", "--config", broken], "is not valid TOML: line 2"],
       [["serve", "--kafka-port", "ninety"], "--kafka-port is"],
       [["serve", "--efemeral"], 'Did you mean "--ephemeral"?'],
-      [["topic", "list", "-b", "http://x"], "but it is host:port"]
+      [["topic", "list", "-b", "http://x"], "must be a comma-separated list of HOST:PORT"]
     ]
     const results = await Promise.all(cases.map(([args]) => run(args)))
     for (const [i, result] of results.entries()) {
@@ -163,11 +163,11 @@ describe("chronik-effect", () => {
     expect(nobody.code).toBe(1)
   })
 
-  it("lets a script go on as soon as a broker that it has started serves", async () => {
+  it("lets a script continue as soon as its broker is ready", async () => {
     const port = String(await freePort())
     const readyFile = join(folder, "ready")
     writeFileSync(readyFile, "of a process that was killed")
-    // Both at once, as `serve & topic create` is: the command waits for the broker.
+    // Both start at once, as in `serve & topic create`: the command waits for the broker.
     const child = start(["serve", "--ephemeral", "--kafka-port", port, "--ready-file", readyFile])
     const end = ended(child)
     const created = await run(["topic", "create", "orders", "-b", `127.0.0.1:${port}`])
@@ -188,7 +188,7 @@ describe("chronik-effect", () => {
     expect(result.stderr).not.toContain("Is a broker running")
   })
 
-  it("refuses a data directory that another process uses", async () => {
+  it("rejects a data directory that another process uses", async () => {
     const dataDir = join(folder, "locked")
     await using first = await serve("--data-dir", dataDir)
     const second = await run(["serve", "--data-dir", dataDir, "--kafka-port", "0"])

@@ -1,6 +1,6 @@
 /**
- * The broker as a process under a shell, systemd or a container: what signals and a terminal that goes away do to it, and what
- * it writes about that.
+ * How the broker process responds to signals and to a closed terminal under a shell, systemd or a container, and what
+ * it logs.
  */
 import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
@@ -28,7 +28,7 @@ class Serving {
     this.child.stderr!.on("data", (text) => (this.stderr += text))
   }
 
-  /** Until a line of the stream has this in it. */
+  /** Waits for a line of the stream that contains `part`. */
   async line(stream: "stdout" | "stderr", part: string): Promise<string> {
     while (true) {
       const line = this[stream].split("\n").find((one) => one.includes(part))
@@ -60,12 +60,12 @@ it("writes nothing but JSON, from the ready line to the stop, and exits with 0 o
   expect(messages.at(-1)).toBe("stopped")
 })
 
-it("goes on when its terminal goes away, and stops when it is told to", async () => {
+it("keeps running when its terminal closes, and stops on SIGTERM", async () => {
   const serving = new Serving("json")
   const { port } = JSON.parse(await serving.line("stdout", '"ready"'))
   serving.child.kill("SIGHUP")
   expect(await serving.line("stderr", "SIGHUP")).toContain(`SIGTERM to process ${serving.child.pid}`)
-  // Nobody reads any more: each write fails from here on.
+  // With no reader, every further write fails.
   serving.child.stdout!.destroy()
   serving.child.stderr!.destroy()
   serving.child.kill("SIGHUP")
@@ -74,13 +74,13 @@ it("goes on when its terminal goes away, and stops when it is told to", async ()
   expect(await once(serving.child, "exit")).toEqual([0, null])
 })
 
-it.each(["SIGTERM", "SIGKILL"] as const)("ends with the shell in which npm runs it, on %s", async (signal) => {
-  // `; true` keeps the shell from becoming the broker.
+it.each(["SIGTERM", "SIGKILL"] as const)("exits with the shell in which npm runs it, on %s", async (signal) => {
+  // `; true` keeps the shell from replacing itself with the broker.
   const command = `"$0" "$1" serve --ephemeral --kafka-port 0 --log-format json; true`
   const env = { ...process.env, npm_lifecycle_event: "npx" }
   const shell = spawn("sh", ["-c", command, process.execPath, LAUNCHER], { env })
   children.push(shell)
-  // The broker holds the other end: this closes when it is gone, too.
+  // The broker holds the other end of the pipe, so this closes only when the broker has exited too.
   const closed = once(shell.stdout, "close")
   await once(shell.stdout, "data")
   shell.kill(signal)

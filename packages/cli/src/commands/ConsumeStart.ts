@@ -25,7 +25,7 @@ export function startOf(text: string, nowMs: number = Date.now()): StartAt {
     return at(Math.max(0, Date.parse(word)))
   }
   throw usage(
-    `--from must be earliest, latest, an offset, -N, a time ago (-1h), a time (2026-12-18T10:00:00Z) or epoch milliseconds, but is "${text}".`
+    `--from must be earliest, latest, an offset, -N, a relative time (-1h), an ISO 8601 time (2026-12-18T10:00:00Z) or epoch milliseconds, but is "${text}".`
   )
 }
 

@@ -23,7 +23,7 @@ const NAME_WIDTH_MAX = 28
 function wrapped(text: string, width: number): ReadonlyArray<string> {
   const lines: Array<string> = []
   let line = ""
-  for (const word of text.split(" ")) {
+  for (const word of text.split(/(?<!default:|env:) /)) {
     if (line !== "" && line.length + 1 + word.length > width) {
       lines.push(line)
       line = word

@@ -154,7 +154,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "listener",
     value: "NAME=HOST:PORT",
-    doc: "Named listener, instead of --kafka-port. Options follow after commas: clients=0.0.0.0:9092,protocol=SSL or ...,advertised=HOST:PORT",
+    doc: "Named listener to use instead of --kafka-port. Append ,protocol=SASL_SSL to set its security protocol, or ,advertised=HOST:PORT to set its advertised address",
     repeated: true,
     show: ({ listeners }) => (listeners ?? []).map(listenerText).join(","),
     read: (text, where, draft) => {
@@ -264,7 +264,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "previous-cluster-secret-file",
     value: "FILE",
-    doc: "File with the old secret, which is also accepted while you rotate secrets. Use the word none if the cluster had no secret",
+    doc: 'File with the old secret, which is also accepted while you rotate secrets. Pass "none" instead of a file if the cluster had no secret',
     show: ({ previousClusterSecret: secret }) => (secret instanceof Uint8Array ? "(hidden)" : (secret ?? "")),
     read: (text, where, draft) => {
       draft.previousClusterSecretFile = readText(text, where, "a file, or none")

@@ -57,7 +57,7 @@ describe("parse", () => {
     expect(parse(tree, ["serve", "--no-ephemeral"]).flags.get("ephemeral")).toEqual(["false"])
   })
 
-  it("takes arguments, and everything after --", () => {
+  it("accepts arguments, including everything after --", () => {
     expect(parse(tree, ["topic", "create", "t"]).arguments).toEqual(["t"])
     expect(parse(tree, ["topic", "create", "--", "--odd"]).arguments).toEqual(["--odd"])
   })
@@ -78,13 +78,13 @@ describe("parse", () => {
     expect(error.exitCode).toBe(EXIT_USAGE)
   })
 
-  it("does not ask for arguments when help is wanted", () => {
+  it("does not require arguments with --help", () => {
     expect(parse(tree, ["topic", "create", "--help"]).help).toBe(true)
   })
 })
 
 describe("did you mean", () => {
-  it("counts swaps as one slip and suggests nothing that is far", () => {
+  it("counts a swap as one edit and suggests only close names", () => {
     expect(editDistance("prot", "port")).toBe(1)
     expect(editDistance("", "abc")).toBe(3)
     expect(nearest("retention.sm", ["retention.ms", "segment.ms"])).toBe("retention.ms")

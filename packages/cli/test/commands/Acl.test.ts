@@ -16,8 +16,8 @@ beforeAll(async () => {
 })
 afterAll(() => broker.close())
 
-test("acl add, list, test and remove tell the same story", async () => {
-  expect((await acl("list")).stdout).toBe("There are no ACLs for that.\n")
+test("acl add, list, test and remove agree with each other", async () => {
+  expect((await acl("list")).stdout).toBe("No ACLs match.\n")
   const added = await acl("add", "alice", "read,describe-configs", "--topic", "orders-*", "--group", "billing")
   expect(rowsOf(added.stdout).slice(1)).toEqual([
     ["User:alice", "allow", "describe-configs", "group", "billing", "*"],
@@ -40,26 +40,33 @@ test("acl add, list, test and remove tell the same story", async () => {
 
   expect(await acl("test", "alice", "describe", "--topic", "orders-secret")).toEqual({
     code: 0,
-    stdout: "User:alice may describe topic orders-secret: an ACL allows User:alice from * read on orders-*.\n",
+    stdout: "User:alice may describe topic orders-secret: an ACL allows read on orders-* for User:alice from host *.\n",
     stderr: ""
   })
   const denied = await acl("test", "alice", "read", "--topic", "orders-secret", "--host", "10.0.0.1")
-  expect([denied.code, denied.stdout]).toEqual([1, expect.stringContaining("denies User:* from 10.0.0.1 all on")])
-  expect((await acl("test", "alice", "write", "--topic", "orders-x")).stdout).toContain("none that allows it")
-  expect((await acl("test", "alice", "write", "--topic", "bills")).stdout).toContain("there is no ACL for that")
+  expect([denied.code, denied.stdout]).toEqual([
+    1,
+    expect.stringContaining("denies all on orders-secret for User:* from host 10.0.0.1")
+  ])
+  expect((await acl("test", "alice", "write", "--topic", "orders-x")).stdout).toContain("none of them allows this")
+  expect((await acl("test", "alice", "write", "--topic", "bills")).stdout).toContain("the resource has no ACLs")
   expect((await acl("test", "root", "alter", "--cluster")).stdout).toContain("it is a super user")
 
   expect(rowsOf((await acl("remove", "alice", "read")).stdout)).toHaveLength(3)
   expect(rowsOf((await acl("list", "alice")).stdout)).toHaveLength(3)
   await acl("remove", "alice")
-  expect((await acl("list", "alice")).stdout).toBe("There are no ACLs for that.\n")
+  expect((await acl("list", "alice")).stdout).toBe("No ACLs match.\n")
 })
 
-test("what makes no sense is refused with a sentence", async () => {
+test("invalid input is rejected with a message", async () => {
   const said = async (...words: ReadonlyArray<string>) => (await acl(...words)).stderr
-  expect(await said("add", "alice", "red", "--topic", "t")).toContain('"red" is no operation. There are: all, read')
-  expect(await said("add", "alice", "read")).toContain("Name what it is about: --topic")
-  expect(await said("add", "alice", "create", "--group", "g")).toContain("A group knows no create. It knows: read")
+  expect(await said("add", "alice", "red", "--topic", "t")).toContain(
+    '"red" is not an operation. Valid operations: all, read'
+  )
+  expect(await said("add", "alice", "read")).toContain("Specify a resource with --topic")
+  expect(await said("add", "alice", "create", "--group", "g")).toContain(
+    "A group does not support create. It supports: read"
+  )
   expect(await said("add", ":x", "read", "--topic", "t")).toContain("':x' is no principal")
 })
 

@@ -8,12 +8,12 @@ import { commandLine } from "./CommandLine.ts"
 const directory = mkdtempSync(join(tmpdir(), "chronik-cert-"))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
-it("cert dev makes an authority and what it has signed, once", async () => {
+it("cert dev creates a CA and signed certificates, and does not overwrite them", async () => {
   const dir = join(directory, "made")
   const ask = () => commandLine("cert", "dev", "--dir", dir, "--name", "kafka", "--client", "alice", "--days", "2")
   expect(await ask()).toMatchObject({
     code: 0,
-    stdout: expect.stringContaining("for localhost, 127.0.0.1, ::1, kafka")
+    stdout: expect.stringContaining("covers localhost, 127.0.0.1, ::1, kafka")
   })
   expect(readdirSync(dir).sort()).toEqual(["alice.pem", "broker.pem", "ca.pem"])
   const read = (name: string) => new X509Certificate(readFileSync(join(dir, name)))
@@ -26,5 +26,5 @@ it("cert dev makes an authority and what it has signed, once", async () => {
     "CN=alice"
   ])
   expect(statSync(join(dir, "broker.pem")).mode & 0o777).toBe(0o600)
-  expect(await ask()).toMatchObject({ code: 1, stderr: expect.stringContaining("has certificates already") })
+  expect(await ask()).toMatchObject({ code: 1, stderr: expect.stringContaining("already contains certificates") })
 })

@@ -1,4 +1,4 @@
-/** Runs a command line in this process, as the launcher would, and keeps what it prints. */
+/** Runs a command line in this process, as the launcher would, and captures its output. */
 import { run } from "../../src/Cli.ts"
 
 export interface Printed {
@@ -25,7 +25,7 @@ export async function commandLine(...argv: ReadonlyArray<string>): Promise<Print
   }
 }
 
-/** The cells of a printed table, without its titles. */
+/** Splits a printed table into rows of cells. */
 export const rowsOf = (text: string): ReadonlyArray<ReadonlyArray<string>> =>
   text
     .trim()

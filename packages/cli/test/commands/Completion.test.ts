@@ -1,20 +1,13 @@
 import { spawnSync } from "node:child_process"
 import { describe, expect, it } from "vitest"
-import type { Command } from "../../src/args/Command.ts"
+import { commandsOf } from "../../src/args/Command.ts"
 import { ROOT } from "../../src/Commands.ts"
 import { renderHelp } from "../../src/render/help.ts"
 import { commandLine } from "./CommandLine.ts"
 
-const withSubcommands = (
-  command: Command,
-  path: ReadonlyArray<string> = []
-): ReadonlyArray<readonly [string, Command]> => [
-  [path.join(" "), command],
-  ...(command.subcommands ?? []).flatMap((sub) => withSubcommands(sub, [...path, sub.name]))
-]
-const COMMANDS = withSubcommands(ROOT)
+const COMMANDS = Array.from(commandsOf(ROOT), ([path, command]) => [path.join(" "), command] as const)
 
-/** What bash offers behind these words. */
+/** Returns the completions that bash offers after these words. */
 const offered = (script: string, ...words: ReadonlyArray<string>): ReadonlyArray<string> => {
   const line = ["chronik-effect", ...words].map((word) => `'${word}'`).join(" ")
   const program = `${script}\nCOMP_WORDS=(${line}); COMP_CWORD=${words.length}; _chronik_effect; printf '%s\\n' "\${COMPREPLY[@]}"`
@@ -36,7 +29,7 @@ describe("completions", () => {
     for (const [path] of COMMANDS) expect(stdout).toContain(path.split(" ").at(-1))
   })
 
-  it("are refused for another shell", async () => {
+  it("are rejected for other shells", async () => {
     expect((await commandLine("completion", "tcsh")).stderr).toContain("one of bash, zsh, fish")
   })
 })

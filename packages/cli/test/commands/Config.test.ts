@@ -17,9 +17,9 @@ describe("config", () => {
     [["topic", "t"], "topic t", "retention.ms", "topic"],
     [["broker", "1"], "broker 1", "log.retention.ms", "this broker"],
     [["broker"], "all brokers", "log.retention.ms", "all brokers"]
-  ])("sets, shows and unsets one of %j", async (resource, called, name, setBy) => {
+  ])("sets, shows and unsets a config of %j", async (resource, called, name, setBy) => {
     const nothing = await commandLine("config", "describe", ...resource, ...at)
-    expect(nothing.stdout).toBe(`Nothing is set for ${called}: --all shows what counts.\n`)
+    expect(nothing.stdout).toBe(`No configs are set for ${called}. Use --all to show the effective values.\n`)
     const set = await commandLine("config", "alter", ...resource, "--set", `${name}=60000`, ...at)
     expect(set).toEqual({ code: 0, stdout: `${name} = 60000 is set for ${called}.\n`, stderr: "" })
     const shown = await commandLine("config", "describe", ...resource, ...at)
@@ -28,7 +28,7 @@ describe("config", () => {
     expect((await commandLine("config", "describe", ...resource, ...at)).stdout).toBe(nothing.stdout)
   })
 
-  it("shows everything that counts, with what it means as JSON", async () => {
+  it("shows all effective configs, with their documentation in JSON", async () => {
     const all = await commandLine("config", "describe", "topic", "t", "--all", "--json", ...at)
     const configs: ReadonlyArray<{ readonly name: string; readonly documentation: string }> = JSON.parse(all.stdout)
     expect(configs.length).toBeGreaterThan(20)
@@ -40,16 +40,19 @@ describe("config", () => {
   })
 
   it.each<readonly [words: ReadonlyArray<string>, problem: string]>([
-    [["describe", "topics", "t"], '"topics" has no configs. Did you mean "topic"?'],
-    [["describe", "topic"], 'After "topic" comes the name of a topic.'],
-    [["describe", "broker", "one"], 'After "broker" comes the id of a broker, or nothing for all brokers.'],
+    [["describe", "topics", "t"], 'but is "topics". Did you mean "topic"?'],
+    [["describe", "topic"], '"topic" must be followed by a topic name.'],
+    [["describe", "broker", "one"], '"broker" must be followed by a broker ID, or by nothing for all brokers.'],
     [["describe", "broker", "7"], "The cluster has no broker 7; it has 1."],
     [["describe", "topic", "absent"], "UNKNOWN_TOPIC_OR_PARTITION"],
-    [["alter", "topic", "t"], "Say what to change with --set NAME=VALUE or --unset NAME."],
-    [["alter", "topic", "t", "--set", "retention.ms"], '--set is "retention.ms", but it is a name and a value'],
+    [["alter", "topic", "t"], "Specify a change with --set NAME=VALUE or --unset NAME."],
+    [
+      ["alter", "topic", "t", "--set", "retention.ms"],
+      '--set must be NAME=VALUE, such as retention.ms=1000, but is "retention.ms".'
+    ],
     [["alter", "topic", "t", "--set", "retention.ms=soon"], "INVALID_CONFIG"],
     [["alter", "topic", "t", "--set", "no.such.key=1"], "INVALID_CONFIG"]
-  ])("refuses %j", async (words, problem) => {
+  ])("rejects %j", async (words, problem) => {
     const refused = await commandLine("config", ...words, ...at)
     expect(refused.code).not.toBe(0)
     expect(refused.stdout).toBe("")

@@ -19,7 +19,7 @@ describe("doctor", () => {
     expect(JSON.parse(topics)).toEqual([])
   })
 
-  it("says that nobody is there", async () => {
+  it("reports that no broker is listening", async () => {
     const { code, stderr } = await commandLine("doctor", "127.0.0.1:1", "--timeout", "1")
     expect(code).toBe(1)
     expect(stderr).toContain("nothing listens there")
@@ -31,18 +31,18 @@ describe("topic alter", () => {
     const at = ["-b", broker.bootstrap]
     await commandLine("topic", "create", "orders", "--config", "retention.ms=7d", ...at)
     const altered = await commandLine("topic", "alter", "orders", "-p", "5", "--config", "segment.bytes=1MB", ...at)
-    expect(altered).toMatchObject({ code: 0, stdout: "Topic orders has 5 partitions, segment.bytes = 1048576.\n" })
+    expect(altered).toMatchObject({ code: 0, stdout: "Topic orders now has 5 partitions, segment.bytes = 1048576.\n" })
     const { stdout } = await commandLine("topic", "describe", "orders", "--json", ...at)
     const topic = JSON.parse(stdout)
     expect(topic.partitions).toHaveLength(5)
     expect(topic.configs).toEqual({ "retention.ms": "604800000", "segment.bytes": "1048576" })
     expect((await commandLine("topic", "alter", "orders", "-p", "2", ...at)).code).toBe(1)
-    expect((await commandLine("topic", "alter", "orders", ...at)).stderr).toContain("Say what to change")
+    expect((await commandLine("topic", "alter", "orders", ...at)).stderr).toContain("Specify a change")
   })
 })
 
 describe("config describe broker --all", () => {
-  it("shows what counts, which one broker knows", async () => {
+  it("shows the effective configs of one broker", async () => {
     const { stdout } = await commandLine("config", "describe", "broker", "--all", "--json", "-b", broker.bootstrap)
     const names = JSON.parse(stdout).map(({ name }: { name: string }) => name)
     expect(names).toContain("log.retention.ms")

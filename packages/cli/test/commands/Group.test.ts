@@ -16,7 +16,7 @@ const using = <A>(use: (client: KafkaClient) => Effect.Effect<A, unknown>): Prom
     Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap, timeoutMs: 5_000 }), use))
   )
 
-/** Ten records in each partition, one a second from the epoch on. */
+/** Writes ten records to each partition, with timestamps one second apart from the epoch. */
 const fill = (client: KafkaClient, topic: string, partitions: number) =>
   Effect.gen(function* () {
     yield* Admin.createTopic(client, { name: topic, partitions, configs: new Map([["retention.ms", "-1"]]) })
@@ -41,7 +41,7 @@ beforeAll(async () => {
 afterAll(() => broker.close())
 
 describe("group list and describe", () => {
-  it("say so when there is none", async () => {
+  it("report that there is no group", async () => {
     await using empty = await startBroker()
     const listed = await commandLine("group", "list", "--bootstrap-server", empty.bootstrap)
     expect(listed).toEqual({ code: 0, stdout: "There are no groups.\n", stderr: "" })
@@ -50,7 +50,7 @@ describe("group list and describe", () => {
     expect(unknown.stderr).toContain("Group nobody: the broker answers GROUP_ID_NOT_FOUND (69)")
   })
 
-  it("show members, what they are assigned, what is committed and how far behind that is", async () => {
+  it("show members, assignments, committed offsets and lag", async () => {
     await using((client) => fill(client, "watched", 2))
     const kafka = new Kafka({ clientId: "watcher", brokers: [broker.bootstrap], logLevel: logLevel.NOTHING })
     const consumer = kafka.consumer({ groupId: "watching" })
@@ -67,7 +67,7 @@ describe("group list and describe", () => {
 
     expect(listed.stdout).toMatch(/^watching +classic +Stable +consumer$/m)
     const [title, , first, second] = rowsOf(described.stdout)
-    expect(title).toEqual(["Group watching", "classic", "Stable", "1 member", "assigned by RoundRobinAssigner"])
+    expect(title).toEqual(["Group watching", "classic", "Stable", "1 member", "assignor RoundRobinAssigner"])
     expect(first!.slice(0, 5)).toEqual(["watched", "0", "-", "10", "-"])
     expect(second!.slice(0, 5)).toEqual(["watched", "1", "4", "10", "6"])
     expect(second![5]).toMatch(/^watcher-/)
@@ -87,7 +87,7 @@ describe("group reset", () => {
     expect(rowsOf(planned.stdout).slice(1)).toEqual([
       ["moved", "0", "-", "10"],
       ["moved", "1", "-", "10"],
-      ["Nothing is changed yet: add --execute to do it."]
+      ["Nothing has changed. Add --execute to reset the offsets."]
     ])
     expect(await committed("planner")).toEqual([])
   })
@@ -110,19 +110,19 @@ describe("group reset", () => {
     expect(await committed(groupId)).toEqual([["moved", 1, to]])
   })
 
-  it("takes partitions of a topic", async () => {
+  it("accepts individual partitions of a topic", async () => {
     await commandLine("group", "reset", "one", "--topic", "moved:1", "--to-offset", "2", "--execute", ...at)
     expect(await committed("one")).toEqual([["moved", 1, 2]])
   })
 
   it.each<readonly [flags: ReadonlyArray<string>, problem: string]>([
-    [[], "none is given"],
-    [["--to-latest", "--to-offset", "1"], "--to-latest and --to-offset are given"],
-    [["--to-offset", "-1"], '--to-offset is "-1", but it is a whole number from 0.'],
-    [["--shift-by", "x"], '--shift-by is "x", but it is a whole number.'],
-    [["--to-datetime", "noon"], '--to-datetime is "noon", but it is a time in ISO form'],
-    [["--to-latest", "--topic", "moved:x"], '--topic is "moved:x"']
-  ])("refuses %j", async (flags, problem) => {
+    [[], "none was given"],
+    [["--to-latest", "--to-offset", "1"], "--to-latest and --to-offset were given"],
+    [["--to-offset", "-1"], '--to-offset must be a whole number, 0 or more, but is "-1".'],
+    [["--shift-by", "x"], '--shift-by must be a whole number, but is "x".'],
+    [["--to-datetime", "noon"], "--to-datetime must be an ISO 8601 time"],
+    [["--to-latest", "--topic", "moved:x"], 'but is "moved:x"']
+  ])("rejects %j", async (flags, problem) => {
     const refused = await commandLine("group", "reset", "g", ...flags, ...at)
     expect(refused.code).not.toBe(0)
     expect(refused.stderr).toContain(problem)
@@ -130,7 +130,7 @@ describe("group reset", () => {
 })
 
 describe("group delete", () => {
-  it("removes a group and its offsets, and says when there is none", async () => {
+  it("removes a group and its offsets, and fails for an unknown group", async () => {
     await using((client) => fill(client, "dropped", 1))
     await using((client) => GroupAdmin.setGroupOffsets(client, "gone", [{ topic: "dropped", partition: 0, offset: 5 }]))
     const deleted = await commandLine("group", "delete", "gone", ...at)

@@ -1,4 +1,4 @@
-/** The commands that look into a node, as a user types them. */
+/** The commands that inspect a node, run as a user types them. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { connectAdmin } from "../../src/admin/promises.ts"
 import { type Broker, startBroker } from "../../src/testing.ts"
@@ -14,7 +14,7 @@ beforeAll(async () => {
 afterAll(() => broker.close())
 
 describe("trace", () => {
-  it("shows the last record's way as a waterfall, and as JSON", async () => {
+  it("shows the last produce request as a waterfall, and as JSON", async () => {
     await connectAdmin({ address: broker.admin }).produce({ topic: "orders", records: [{ value: "hello" }] })
     const { stdout, code } = await commandLine("trace", "--last", "--api", "produce", ...at)
     expect(code).toBe(0)
@@ -31,26 +31,26 @@ describe("trace", () => {
 
   it.each([
     [["--api", "Teleport"], 1, 'There is no API "Teleport"'],
-    [["--last", "--slowest"], 2, "exclude each other"],
+    [["--last", "--slowest"], 2, "Use only one of"],
     [["--since", "soon"], 2, "--since"],
-    [["--admin-key-file", "/nowhere"], 2, "cannot be read"]
-  ])("refuses %j", async (flags, exit, sentence) => {
+    [["--admin-key-file", "/nowhere"], 2, "Cannot read the admin token"]
+  ])("rejects %j", async (flags, exit, sentence) => {
     const { code, stderr } = await commandLine("trace", ...flags, ...at)
     expect({ code, stderr }).toEqual({ code: exit, stderr: expect.stringContaining(sentence) })
   })
 
-  it("says that nobody is there", async () => {
+  it("reports an unreachable admin port", async () => {
     const { code, stderr } = await commandLine("trace", "--admin", "127.0.0.1:1")
-    expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining("name it with --admin") })
+    expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining("pass it with --admin") })
   })
 })
 
-it("top, fibers, metrics and events have something to say", async () => {
+it("top, fibers, metrics and events print a node's state", async () => {
   const { stdout: load } = await commandLine("top", "-n", "1", "--interval", "10ms", "--json", ...at)
   expect(JSON.parse(load)).toMatchObject({ partitionsLed: 1, offline: 0 })
-  expect((await commandLine("top", "-n", "1", "--interval", "10ms", ...at)).stdout).toContain("event loop 99 % within")
+  expect((await commandLine("top", "-n", "1", "--interval", "10ms", ...at)).stdout).toContain("event loop delay p99")
   expect((await commandLine("fibers", "--search", "batch", ...at)).stdout).toMatch(
-    /batch proposer +waits for a durable/
+    /batch proposer +waiting for a durable/
   )
   expect((await commandLine("metrics", "--search", "chronik_fibers", ...at)).stdout).toContain("chronik_fibers{part=")
   expect((await commandLine("events", "--no-follow", ...at)).stdout).toMatch(/node-started +Node 1/)

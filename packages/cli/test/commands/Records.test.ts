@@ -51,7 +51,7 @@ const consumed = async (...args: ReadonlyArray<string>): Promise<string> => {
 }
 
 describe("produce and consume", () => {
-  it("bring lines through, in order, and count them", async () => {
+  it("deliver lines in order and count them", async () => {
     const { code, err } = await run(["produce", "lines"], "one\ntwo\n\nfour")
     expect({ code, err }).toEqual({ code: 0, err: "4 records written to lines.\n" })
     expect(await consumed("lines")).toBe("one\ntwo\n\nfour\n")
@@ -60,7 +60,7 @@ describe("produce and consume", () => {
     expect(await consumed("lines", "--from", "end")).toBe("")
   })
 
-  it("keep any bytes of a file that is one record", async () => {
+  it("preserve the bytes of a file that is one record", async () => {
     const bytes = Uint8Array.from({ length: 70_000 }, (_, i) => (i * 7) % 256)
     const path = join(folder, "bytes")
     writeFileSync(path, bytes)
@@ -69,7 +69,7 @@ describe("produce and consume", () => {
     expect(Buffer.compare(out, Buffer.from(bytes))).toBe(0)
   })
 
-  it("speak one form of JSON, so that a topic can be copied", async () => {
+  it("use the same JSON format, so that a topic can be copied", async () => {
     const records = [
       { key: "a", value: "ä\n€", headers: { trace: "1" }, timestamp: 5 },
       { key: "b", value: null },
@@ -93,7 +93,7 @@ describe("produce and consume", () => {
     expect((await consumed("copy", "--json")).replaceAll('"copy"', '"json"')).toBe(first)
   })
 
-  it("go on with a group where it was", async () => {
+  it("resume from a group's committed offsets", async () => {
     await run(["produce", "shared"], "1\n2\n3\n")
     expect(await consumed("shared", "--group", "g", "--count", "2")).toBe("1\n2\n")
     expect(await consumed("shared", "--group", "g")).toBe("3\n")
@@ -101,7 +101,7 @@ describe("produce and consume", () => {
     expect(await consumed("shared", "--group", "g")).toBe("4\n")
   })
 
-  it("end in order when the reader has seen enough", async () => {
+  it("exit cleanly when the reader closes the pipe", async () => {
     await run(["produce", "long"], "x".repeat(99).concat("\n").repeat(20_000))
     const code = await new Promise((settle) => {
       const child = spawn(process.execPath, [LAUNCHER, "consume", "long", "-b", broker.bootstrap])
@@ -111,10 +111,10 @@ describe("produce and consume", () => {
     expect(code).toBe(0)
   })
 
-  it("say which line is wrong", async () => {
+  it("report which line is invalid", async () => {
     const { code, err } = await run(["produce", "wrong", "--json"], '{"value":"a"}\n{"valu":"b"}\n')
     expect(code).toBe(2)
-    expect(err).toContain('Line 2 of the input is not a valid JSON record: there is no field "valu"')
+    expect(err).toContain('Line 2 of standard input is not a valid JSON record: there is no field "valu"')
   })
 })
 
@@ -156,7 +156,7 @@ describe("a line as a record", () => {
     expect(read("a:")).toEqual(["a", null])
     expect(() => read("abc")).toThrow(CliFailure)
   })
-  it("is the same however the stream is cut", () => {
+  it("is the same however the stream is split into chunks", () => {
     const text = Buffer.from("one\n\nthree\r\nfour")
     for (let size = 1; size <= text.length; size++) {
       const lines = new Lines(100)
@@ -178,5 +178,5 @@ describe("--from", () => {
     ["-10", { _tag: "Last", count: 10 }],
     ["2026-12-18T10:00:00Z", { _tag: "Time", timestampMs: Date.UTC(2026, 11, 18, 10) }]
   ])("%s", (text, start) => expect(startOf(text)).toEqual(start))
-  it("is nothing else", () => expect(() => startOf("yesterday")).toThrow("beginning, end"))
+  it("rejects anything else", () => expect(() => startOf("yesterday")).toThrow("--from must be earliest, latest"))
 })

@@ -12,7 +12,7 @@ import { commandLine, rowsOf } from "./CommandLine.ts"
 const root = mkdtempSync(join(tmpdir(), "recover-"))
 afterAll(() => rmSync(root, { recursive: true }))
 
-it("cluster recover rejects a directory that is in use or is no data directory, and leaves a node on its own as it is", async () => {
+it("cluster recover rejects a directory that is in use or is not a data directory, and leaves a standalone node unchanged", async () => {
   const dataDir = join(root, "data")
   const recover = (directory: string) => commandLine("cluster", "recover", "--data-dir", directory, "--execute")
   const broker = await startBroker({ dataDir })
@@ -37,7 +37,7 @@ it("cluster recover lists the worst losses first", () => {
   expect(text).toContain("add --execute")
 })
 
-it("cluster conflict prints the saved records, and rejects a file that is cut short", async () => {
+it("cluster conflict prints the saved records, and rejects a truncated file", async () => {
   const batches = ["a", "b"].map((value, i) => {
     const batch = buildBatch([{ timestamp: 5, value: utf8Bytes(value) }])
     setBaseOffset(batch, 0, 7 + i)

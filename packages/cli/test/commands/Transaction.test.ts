@@ -12,7 +12,8 @@ let topic: Topic
 let at: ReadonlyArray<string>
 
 beforeAll(async () => {
-  // Batches of transactions are let in without a question to their coordinator: that is how one begins to hang.
+  // Without verification, a transactional batch is accepted without its coordinator knowing, so the transaction can
+  // hang.
   broker = await startBroker({ config: { "transaction.partition.verification.enable": "false" } })
   at = ["--bootstrap-server", broker.bootstrap]
   peer = await Peer.connect(Number(broker.bootstrap.split(":")[1]))
@@ -23,24 +24,24 @@ afterAll(async () => {
   await broker.close()
 })
 
-test("transaction list and describe show what is open, and where", async () => {
-  expect((await commandLine("transaction", "list", ...at)).stdout).toBe("There are no transactional ids.\n")
+test("transaction list and describe show open transactions and their partitions", async () => {
+  expect((await commandLine("transaction", "list", ...at)).stdout).toBe("There are no transactional IDs.\n")
   const producer = new TransactionClient(peer, "teller", 2)
   await producer.initialize()
   expect(await producer.send(topic, "a record")).toBe(ErrorCode.NONE)
   const listed = await commandLine("transaction", "list", ...at)
   expect(rowsOf(listed.stdout)[1]).toEqual(["teller", "Ongoing", String(producer.producerId)])
   const described = await commandLine("transaction", "describe", "teller", ...at)
-  expect(described.stdout).toContain(`Transactional id teller  Ongoing  producer ${producer.producerId}, epoch 0`)
+  expect(described.stdout).toContain(`Transactional ID teller  Ongoing  producer ${producer.producerId}, epoch 0`)
   expect(described.stdout).toMatch(/^booked +0$/m)
   const found = await commandLine("transaction", "find-hanging", "--older-than", "0", ...at)
-  expect(found.stdout).toBe("No transaction has been hanging for 0 minutes.\n")
+  expect(found.stdout).toBe("No transaction has been hanging for 0 minutes or longer.\n")
   expect(await producer.end(true)).toBe(ErrorCode.NONE)
   const unknown = await commandLine("transaction", "describe", "nobody", ...at)
   expect([unknown.code, unknown.stderr]).toEqual([1, expect.stringContaining("TRANSACTIONAL_ID_NOT_FOUND")])
 })
 
-test("one that hangs is found, and ended with the command that is shown", async () => {
+test("a hanging transaction is found, and the printed command aborts it", async () => {
   const lost = await createTopic(peer, "lost")
   const producer = new TransactionClient(peer, "says nothing", 1)
   await producer.initialize()
@@ -48,8 +49,8 @@ test("one that hangs is found, and ended with the command that is shown", async 
   const found = await commandLine("transaction", "find-hanging", "--older-than", "0", ...at)
   expect(found.stdout).toContain("  chronik-effect transaction abort lost 0 0\n")
   const wrong = await commandLine("transaction", "abort", "lost", "0", "7", ...at)
-  expect(wrong.stderr).toContain("No open transaction begins at offset 7 of lost-0. Open ones begin at 0.")
+  expect(wrong.stderr).toContain("No open transaction starts at offset 7 of lost-0. Open transactions start at: 0.")
   const ended = await commandLine("transaction", "abort", "lost", "0", "0", ...at)
-  expect(ended).toEqual({ code: 0, stdout: "The transaction at offset 0 of lost-0 is aborted there.\n", stderr: "" })
+  expect(ended).toEqual({ code: 0, stdout: "Aborted the transaction at offset 0 of lost-0.\n", stderr: "" })
   expect(await fetchOne(peer, lost, { isolationLevel: 1 })).toMatchObject({ lastStableOffset: 2, highWatermark: 2 })
 })

@@ -1,5 +1,5 @@
 /**
- * Commands against a cluster that is not whole: node 1 answers as the test says, node 2 is gone.
+ * Commands against a degraded cluster: the test scripts node 1's responses, and node 2 is down.
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -35,7 +35,7 @@ const OFFERED = [
 const LED = { partitionIndex: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }
 const LEADERLESS = { partitionIndex: 1, leaderId: -1, replicaNodes: [2], isrNodes: [] }
 
-/** `changed`: another answer than the usual one, where it gives one. */
+/** Starts the cluster. `changed` may return a response to replace the usual one. */
 async function startCluster(changed: (asked: Asked, usual: object) => object | undefined = () => undefined) {
   const broker = await startFakeBroker(OFFERED, (asked) => {
     const usual = answers(broker.port)[asked.apiKey] ?? {}
@@ -74,7 +74,7 @@ const answers = (port: number): Record<number, object> => {
 }
 
 describe("a partition without a leader", () => {
-  it("is shown by topic describe, beside the others", async () => {
+  it("is shown by topic describe with the other partitions", async () => {
     await using cluster = await startCluster()
     const { stdout, stderr } = await cluster.run("topic", "describe", "t")
     expect(stderr).toBe("")
@@ -94,7 +94,7 @@ describe("a partition without a leader", () => {
     ])
   })
 
-  it("keeps nobody from the other partitions, nor from moving it", async () => {
+  it("does not block the other partitions or its own reassignment", async () => {
     await using cluster = await startCluster()
     const write = ["produce", "t", "--partition", "0", "--acks", "1", "--whole", "--file", import.meta.filename]
     expect(await cluster.run(...write)).toMatchObject({ code: 0 })
@@ -102,7 +102,7 @@ describe("a partition without a leader", () => {
     expect(await cluster.run("cluster", "reassign", "t", "--replicas", "1")).toMatchObject({ code: 0 })
   })
 
-  it("is waited for by who needs it, and named with its replicas", async () => {
+  it("is waited for by a command that needs it, and reported with its replicas", async () => {
     await using cluster = await startCluster()
     const { stderr } = await cluster.run("consume", "t", "--timeout", "1")
     expect(stderr).toContain("Partition 1 of t")
@@ -115,7 +115,7 @@ it.each([
   ["topic", "describe", "t"],
   ["consume", "t", "--partition", "0"],
   ["cluster", "reassign", "t", "--replicas", "1"]
-])("%s %s asks again when its first connection breaks", async (...argv) => {
+])("%s %s retries when its first connection breaks", async (...argv) => {
   await using cluster = await startCluster(({ socket }) => {
     if (cluster.asked.length === 1) socket.destroy()
     return undefined
@@ -123,7 +123,7 @@ it.each([
   expect(await cluster.run(...argv)).toMatchObject({ code: 0 })
 })
 
-describe("a topic of which one partition moves", () => {
+describe("a topic with one partition being reassigned", () => {
   const moving = ({ apiKey, value }: Asked) => {
     if (apiKey === ListPartitionReassignmentsApi.key) {
       const partitions = [{ partitionIndex: 0, replicas: [1, 2], addingReplicas: [2], removingReplicas: [] }]
@@ -137,23 +137,23 @@ describe("a topic of which one partition moves", () => {
     return { responses: [{ name: "t", partitions }] }
   }
 
-  it("is stopped without a complaint about the others, unless they are named", async () => {
+  it("is cancelled without errors for the other partitions, unless they are named", async () => {
     await using cluster = await startCluster(moving)
     const cancel = ["cluster", "reassign", "t", "--cancel"]
     expect(await cluster.run(...cancel)).toMatchObject({ code: 0, stdout: expect.stringMatching(/^Cancelled: t-0\. /) })
     expect(await cluster.run(...cancel, "--partition", "1")).toMatchObject({ code: 1 })
   })
 
-  it("is not reported as cancelled once the move has ended", async () => {
+  it("is not reported as cancelled once the reassignment has ended", async () => {
     const partitions = [{ partitionIndex: 0, errorCode: ErrorCode.NO_REASSIGNMENT_IN_PROGRESS }]
     await using cluster = await startCluster(({ apiKey }) =>
       apiKey === AlterPartitionReassignmentsApi.key ? { responses: [{ name: "t", partitions }] } : undefined
     )
-    const stdout = "t has no move to cancel. Nothing has changed.\n"
+    const stdout = "t has no reassignment to cancel. Nothing has changed.\n"
     expect(await cluster.run("cluster", "reassign", "t", "--cancel")).toMatchObject({ code: 0, stdout })
   })
 
-  it("says that this one does not get another number of replicas", async () => {
+  it("rejects a replication factor change for that partition", async () => {
     await using cluster = await startCluster((asked, usual) => {
       if (asked.apiKey !== MetadataApi.key) return moving(asked)
       return { ...usual, topics: [{ name: "t", partitions: [{ ...LED, replicaNodes: [1, 2] }, LEADERLESS] }] }
@@ -168,7 +168,7 @@ describe("a topic of which one partition moves", () => {
     await using cluster = await startCluster(({ apiKey }) =>
       apiKey === ListPartitionReassignmentsApi.key ? { topics: [{ name: "t", partitions }] } : undefined
     )
-    expect((await cluster.run("cluster", "status")).stdout).toContain("  t-0  is being reassigned; waits for ")
+    expect((await cluster.run("cluster", "status")).stdout).toContain("  t-0  being reassigned; waiting for ")
   })
 
   it.each([
@@ -176,7 +176,7 @@ describe("a topic of which one partition moves", () => {
     ["node 2 (down)", { partitionIndex: 0, addingReplicas: [2] }],
     ["node 7 (not registered)", { partitionIndex: 0, addingReplicas: [7] }],
     ["the copy on node 1", { partitionIndex: 2, addingReplicas: [1] }]
-  ])("is said by the status to wait for %s", async (reason, move) => {
+  ])("is shown by the status as waiting for %s", async (reason, move) => {
     const partitions = [{ replicas: [1], removingReplicas: [], ...move }]
     const copied = { partitionIndex: 2, leaderId: 2, replicaNodes: [2, 1], isrNodes: [2] }
     await using cluster = await startCluster(({ apiKey }, usual) => {
@@ -184,39 +184,40 @@ describe("a topic of which one partition moves", () => {
         return { ...usual, topics: [{ name: "t", partitions: [LED, LEADERLESS, copied] }] }
       return apiKey === ListPartitionReassignmentsApi.key ? { topics: [{ name: "t", partitions }] } : undefined
     })
-    expect((await cluster.run("cluster", "status")).stdout).toContain(`; waits for ${reason}`)
+    expect((await cluster.run("cluster", "status")).stdout).toContain(`; waiting for ${reason}`)
   })
 
-  it("names the partition that is sent elsewhere", async () => {
+  it("names the partition that is reassigned", async () => {
     await using cluster = await startCluster(moving)
     const { stdout } = await cluster.run("cluster", "reassign", "t", "--partition", "0", "--replicas", "1")
-    expect(stdout).toBe("t-0 moves to 1.\n")
+    expect(stdout).toBe("Reassigning t-0 to node 1.\n")
   })
 })
 
-describe("a node that is gone", () => {
-  it("is not asked to be the controller", async () => {
+describe("a node that is down", () => {
+  it("cannot become the controller", async () => {
     await using cluster = await startCluster()
     const { code, stdout } = await cluster.run("cluster", "transfer-leadership", "2", "--json")
-    expect(JSON.parse(stdout)).toEqual({ node: 2, done: false, message: expect.stringContaining("Node 2 is gone") })
+    expect(JSON.parse(stdout)).toEqual({ node: 2, done: false, message: expect.stringContaining("Node 2 is down") })
     expect(code).toBe(1)
   })
 
-  it("does not leave while it has the only replica of a partition, which is said", async () => {
+  it("is not removed while it has the only replica of a partition", async () => {
     await using cluster = await startCluster()
     const { code, stdout } = await cluster.run("cluster", "remove-node", "2", "--timeout", "1")
     expect(stdout).toContain("partitions of t have no leader to copy from")
     expect(code).toBe(1)
   })
 
-  it("is a finding of doctor while clients are still sent to it", async () => {
+  it("is reported by doctor while it is still advertised", async () => {
     await using cluster = await startCluster(({ apiKey }, usual) => {
       if (apiKey !== MetadataApi.key) return undefined
       const { brokers } = usual as { brokers: Array<object> }
       return { ...usual, brokers: [...brokers, { nodeId: 2, host: "127.0.0.1", port: 1 }] }
     })
     const { code, stdout } = await cluster.run("doctor")
-    expect(stdout).toMatch(/broker 2 at 127.0.0.1:1, and nobody answers.*It is down, or/)
+    expect(stdout).toMatch(/Broker 2 advertises 127.0.0.1:1, which is unreachable.*Either the broker is down/)
+    expect(stdout).toContain("Topic t has 1 partition without a leader")
     expect(code).toBe(1)
   })
 })

@@ -23,7 +23,7 @@ beforeAll(async () => {
   const left = await commandLine(
     ...["user", "add", "admin", "--data-dir", dataDir, "--new-password-file", passwordFile("admin", "first secret")]
   )
-  expect(left).toMatchObject({ code: 0, stdout: expect.stringContaining("admin can log in as soon as") })
+  expect(left).toMatchObject({ code: 0, stdout: expect.stringContaining("User admin can authenticate once") })
   expect(statSync(join(dataDir, "new-users", "admin.json")).mode & 0o777).toBe(0o600)
   const config = { listeners: "CLIENTS://127.0.0.1:0", "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT" }
   broker = await startBroker({ dataDir, durability: "unsafe-no-fsync", config })
@@ -37,38 +37,38 @@ afterAll(async () => {
 const as = (user: string, file: string) => ["--user", user, "--password-file", join(directory, file), ...at]
 
 describe("user", () => {
-  it("makes the first user before the first start", async () => {
+  it("creates the first user before the first start", async () => {
     expect(readdirSync(join(dataDir, "new-users"))).toEqual([])
     const made = await commandLine("topic", "create", "t", ...as("admin", "admin"))
     expect(made).toMatchObject({ code: 0, stdout: expect.stringContaining("Topic t created") })
   })
 
-  it("refuses who does not log in, or with another password, in a sentence", async () => {
+  it("rejects a client without credentials or with a wrong password", async () => {
     const unknown = await commandLine("topic", "list", ...at)
-    expect(unknown).toMatchObject({ code: 1, stderr: expect.stringContaining("say who you are with --user") })
+    expect(unknown).toMatchObject({ code: 1, stderr: expect.stringContaining("If so, pass --user") })
     passwordFile("wrong", "guessed")
     const refused = await commandLine("topic", "list", ...as("admin", "wrong"))
     expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("lets nobody in like this") })
   })
 
-  it("adds, lists and removes others", async () => {
+  it("adds, lists and removes other users", async () => {
     passwordFile("bob", "bob's secret")
     const file = ["--new-password-file", join(directory, "bob")]
     const added = await commandLine("user", "add", "bob", ...file, ...as("admin", "admin"))
-    expect(added).toMatchObject({ code: 0, stdout: "bob can log in.\n" })
+    expect(added).toMatchObject({ code: 0, stdout: "User bob can now authenticate.\n" })
     expect((await commandLine("topic", "list", ...as("bob", "bob"))).code).toBe(0)
     const twice = await commandLine("user", "add", "bob", ...file, ...as("admin", "admin"))
-    expect(twice).toMatchObject({ code: 1, stderr: expect.stringContaining("There is a user bob already") })
+    expect(twice).toMatchObject({ code: 1, stderr: expect.stringContaining("User bob already exists") })
     const listed = await commandLine("user", "list", ...as("admin", "admin"))
     expect(rowsOf(listed.stdout).slice(1)).toEqual([
       ["admin", "SCRAM-SHA-256, SCRAM-SHA-512"],
       ["bob", "SCRAM-SHA-256, SCRAM-SHA-512"]
     ])
-    expect((await commandLine("user", "remove", "bob", ...as("admin", "admin"))).stdout).toBe("bob is removed.\n")
+    expect((await commandLine("user", "remove", "bob", ...as("admin", "admin"))).stdout).toBe("User bob removed.\n")
     expect((await commandLine("topic", "list", ...as("bob", "bob"))).code).toBe(1)
   })
 
-  it("takes one in while the broker runs, and ends connections of the old password", async () => {
+  it("changes a password while the broker runs, and closes connections that used the old password", async () => {
     const sasl = { mechanism: "scram-sha-512", username: "admin", password: "first secret" } as const
     const quiet = { logLevel: logLevel.NOTHING, retry: { retries: 0 } }
     const admin = new Kafka({ brokers: [broker.bootstrap], sasl, ...quiet }).admin()
@@ -77,7 +77,7 @@ describe("user", () => {
     expect(await admin.listTopics()).toEqual(["t"])
     const file = passwordFile("second", "second secret")
     const changed = await commandLine("user", "passwd", "admin", "--data-dir", dataDir, "--new-password-file", file)
-    expect(changed).toMatchObject({ code: 0, stdout: "admin can log in.\n" })
+    expect(changed).toMatchObject({ code: 0, stdout: "User admin can now authenticate.\n" })
     await expect(admin.listTopics()).rejects.toThrow()
     await admin.disconnect()
     await gone

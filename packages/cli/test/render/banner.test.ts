@@ -30,28 +30,36 @@ const report: StartReport = {
 }
 
 describe("renderBanner", () => {
-  it("says when, where, what an acknowledgement means and what was recovered", () => {
+  it("shows the startup time, addresses, durability and recovery", () => {
     expect(renderBanner(report).split("\n")).toEqual([
       "chronik-effect 0.1.0 ready in 85 ms",
       "  kafka       127.0.0.1:9092",
       "  data        /data",
-      "  durability  an acknowledgement means on disk; one fsync takes 112 µs here",
-      "  recovered   2 topics, 1 partition in 3.2 ms after a clean stop",
+      "  durability  records are on disk before they are acknowledged (fsync takes 112 µs)",
+      "  recovered   2 topics, 1 partition in 3.2 ms after a clean shutdown",
       "  node        1 of cluster abc"
     ])
   })
 
-  it("says where operators look in, and why not where they expect it", () => {
+  it("shows the admin address, and why it is not on the default port", () => {
     const admin = { host: "127.0.0.1", port: 5_000 }
     expect(renderBanner({ ...report, admin })).toMatch(/^ {2}admin {7}127\.0\.0\.1:5000$/m)
     expect(renderBanner({ ...report, admin: { ...admin, insteadOf: 9_094 } })).toContain(
-      "127.0.0.1:5000, since another process has 9094"
+      "127.0.0.1:5000 (port 9094 is in use)"
     )
+  })
+
+  it.each([
+    ["127.0.0.1", "127.0.0.1"],
+    ["0.0.0.0", "127.0.0.1"],
+    ["::", "[::1]"]
+  ])("shows the console's URL for an admin port on %s", (host, inUrl) => {
+    expect(renderBanner({ ...report, admin: { host, port: 9_094 } })).toContain(`  console     http://${inUrl}:9094/\n`)
   })
 
   it("names the advertised address where it differs", () => {
     const page = renderBanner({ ...report, host: "0.0.0.0", advertisedHost: "::1", advertisedPort: 19_092 })
-    expect(page).toContain("0.0.0.0:9092, clients are told [::1]:19092")
+    expect(page).toContain("0.0.0.0:9092, advertised as [::1]:19092")
   })
 
   it("names each of several listeners", () => {
@@ -65,20 +73,20 @@ describe("renderBanner", () => {
         .split("\n")
         .slice(1, 4)
     ).toEqual([
-      "  kafka       INSIDE (PLAINTEXT) 0.0.0.0:9092, clients are told kafka:9092",
-      "              OUTSIDE (PLAINTEXT) 0.0.0.0:29092, clients are told localhost:29092",
-      '  access      OPEN: whoever reaches 0.0.0.0:9092 or 0.0.0.0:29092 needs no login; see "chronik-effect user --help"'
+      "  kafka       INSIDE (PLAINTEXT) 0.0.0.0:9092, advertised as kafka:9092",
+      "              OUTSIDE (PLAINTEXT) 0.0.0.0:29092, advertised as localhost:29092",
+      '  access      OPEN: no authentication on 0.0.0.0:9092 and 0.0.0.0:29092; see "chronik-effect user --help"'
     ])
   })
 
-  it("says what a crash left", () => {
+  it("shows what was recovered after a crash", () => {
     const recovery = { ...report.recovery, cleanStop: false, walFrames: 1_234, tornBytes: 4_096 }
     expect(renderBanner({ ...report, recovery })).toContain(
-      "after a crash: 1,234 batches from the WAL, an unfinished write of 4,096 bytes cut off"
+      "after a crash: 1,234 batches from the WAL, an incomplete write of 4,096 bytes truncated"
     )
   })
 
-  it("warns where an acknowledgement is worth less", () => {
+  it("warns if acknowledged records are not durable", () => {
     expect(renderBanner({ ...report, durability: "unsafe-no-fsync", fsyncMicros: undefined })).toContain("UNSAFE")
     expect(renderBanner({ ...report, durability: "ephemeral", dataDir: undefined })).toContain("in memory only")
   })
