@@ -51,7 +51,7 @@ function formOf(parsed: Parsed): InputForm {
 
 interface Chunk {
   readonly records: ReadonlyArray<Addressed>
-  /** Where the chunk ends, for messages: "line 7 of FILE". */
+  /** The end of the chunk, for messages: "line 7 of FILE". */
   readonly end: string
 }
 

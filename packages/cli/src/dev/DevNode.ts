@@ -128,7 +128,7 @@ export class DevNode {
 
   /** Returns the node's own error message, if it printed one. */
   #reason(how: string): string {
-    const said = this.#tail.split("\n").findLast((line) => /^error: |^The node failed/.test(line))
+    const said = this.#tail.split("\n").findLast((line) => /^error: |^The node has to stop: /.test(line))
     return said?.replace(/^error: /, "") ?? `${how} Its log is ${this.logFile}.`
   }
 
