@@ -49,7 +49,9 @@ describe("with cluster dev running", { timeout: PATIENCE_MS }, () => {
     })
     expect((await withoutAddress("top", "-n", "1", "--interval", "1ms")).stdout).toContain(adminOf(1))
     expect((await connectAdmin().status()).node).toBe(1)
-    expect((await Array.fromAsync(connectAdmin().events({ follow: false }))).length).toBeGreaterThan(0)
+    const nodesOfEvents = new Set<number>()
+    for await (const { node } of connectAdmin().events({ follow: false })) nodesOfEvents.add(node)
+    expect(nodesOfEvents).toContain(1)
   })
 
   it("a token without an address is not sent", async () => {
