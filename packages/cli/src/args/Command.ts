@@ -1,48 +1,65 @@
 /**
- * The command line as data: commands, their flags and arguments, and the parser over them.
+ * Types that describe commands, flags and arguments, and the parser that reads a command line against them.
  *
- * Own code instead of `effect/cli`, measured: bundled and with a warm compile cache, a program on `effect/cli` starts in
- * 64 ms and this one in 32 ms, and a broker's first answer is to come within 100 ms. It deliberately knows no types: a
- * flag's text is given meaning by whoever reads it, so that flags, variables and files share one set of checks.
+ * This replaces `effect/cli` for speed. Bundled and with a warm compile cache, a program starts in 64 ms with
+ * `effect/cli` and in 32 ms with this parser, and a broker should respond within 100 ms of starting. Values are
+ * deliberately untyped strings: the code that reads a value validates it, so flags, environment variables and files
+ * share one set of checks.
  */
 import { usage } from "../CliFailure.ts"
 import { didYouMean } from "./Suggest.ts"
 
 export interface Flag {
   readonly name: string
+  /** The one-letter short form. */
   readonly alias?: string
-  /** Shown in the help for the flag's value; a flag without it is a switch. */
+  /** A second long name. `Parsed` has its values under `name`. */
+  readonly synonym?: string
+  /** The value's placeholder in the help. A flag without one is a switch. */
   readonly value?: string
   readonly doc: string
-  /** Shown in the help. */
+  /** The default, as shown in the help. */
   readonly fallback?: string
-  /** May be given more than once. */
+  /** Whether the flag may be given more than once. */
   readonly repeated?: boolean
+  /** The environment variable that the command reads if the flag is absent, as shown in the help. */
+  readonly variable?: string
+  /** Whether the help lists the flag under "Connection flags", after the command's own flags. */
+  readonly connection?: boolean
 }
 
 export interface Argument {
   readonly name: string
   readonly doc: string
   readonly optional?: boolean
+  /** Whether the argument accepts several values. Only the last argument may. */
+  readonly repeated?: boolean
 }
+
+/** A description and the shell command line that it describes. */
+export type Example = readonly [doc: string, line: string]
 
 export interface Command {
   readonly name: string
+  /** A second name, such as `ls` for `list`. */
+  readonly synonym?: string
+  /** The one-line summary. */
   readonly doc: string
   readonly flags: ReadonlyArray<Flag>
+  readonly examples: readonly [Example, ...Array<Example>]
   readonly arguments?: ReadonlyArray<Argument>
   readonly subcommands?: ReadonlyArray<Command>
-  /** Lines after the flags. */
+  /** Paragraphs that follow the usage line in the help. */
   readonly notes?: ReadonlyArray<string>
-  /** Loads the command's module when it is asked for. Resolves with the exit code. */
+  /** Loads and runs the command's module. Resolves with the exit code. */
   readonly run?: (parsed: Parsed) => Promise<number>
 }
 
 export interface Parsed {
   readonly command: Command
-  /** The words that led here: `["topic", "create"]`. */
+  /** The command's full name: `["topic", "create"]`. */
   readonly path: ReadonlyArray<string>
-  /** By flag name; a switch that was given has the one value "true" (or "false" after `--no-x`). */
+  /** Values by flag name. A switch has the single value "true" (or "false" after `--no-x`). */
   readonly flags: ReadonlyMap<string, ReadonlyArray<string>>
   readonly arguments: ReadonlyArray<string>
   readonly help: boolean
@@ -50,23 +67,33 @@ export interface Parsed {
 
 export const HELP: Flag = { name: "help", alias: "h", doc: "Show this help" }
 
+/** Yields `command` and every command below it, each with its path. */
+export function* commandsOf(
+  command: Command,
+  path: ReadonlyArray<string> = []
+): Generator<readonly [path: ReadonlyArray<string>, command: Command]> {
+  yield [path, command]
+  for (const sub of command.subcommands ?? []) yield* commandsOf(sub, [...path, sub.name])
+}
+
 const spelled = (path: ReadonlyArray<string>): string => ["chronik-effect", ...path].join(" ")
 
-/** Follows the leading words into subcommands; the rest are flags and arguments. */
+/** Follows the leading words into subcommands. The remaining words are flags and arguments. */
 function descend(root: Command, words: ReadonlyArray<string>): { command: Command; path: Array<string> } {
   let command = root
   const path: Array<string> = []
   for (const word of words) {
     if (command.subcommands === undefined || word.startsWith("-")) break
-    const next = command.subcommands.find((sub) => sub.name === word)
+    const next = command.subcommands.find((sub) => sub.name === word || sub.synonym === word)
     if (next === undefined) {
       const names = command.subcommands.map((sub) => sub.name)
       throw usage(
-        `"${spelled(path)}" has no command "${word}".${didYouMean(word, names)} It has: ${names.join(", ")}; see "${spelled([...path, "--help"])}".`
+        `"${spelled(path)}" has no command "${word}".${didYouMean(word, names)} Available commands: ` +
+          `${names.join(", ")}. See "${spelled([...path, "--help"])}".`
       )
     }
     command = next
-    path.push(word)
+    path.push(next.name)
   }
   return { command, path }
 }
@@ -78,7 +105,7 @@ function flagOf(command: Command, path: ReadonlyArray<string>, word: string): { 
     if (flag !== undefined) return { flag, negated: false }
   } else {
     const name = word.slice(2)
-    const flag = all.find((known) => known.name === name)
+    const flag = all.find((known) => known.name === name || known.synonym === name)
     if (flag !== undefined) return { flag, negated: false }
     const switched = name.startsWith("no-")
       ? all.find((known) => known.name === name.slice(3) && known.value === undefined)
@@ -87,26 +114,25 @@ function flagOf(command: Command, path: ReadonlyArray<string>, word: string): { 
   }
   const names = all.map((known) => known.name)
   const suggestion = didYouMean(word.replace(/^-+/, ""), names, "--")
-  throw usage(
-    `"${spelled(path)}" has no flag "${word}".${suggestion} See "${spelled([...path, "--help"])}" for those it has.`
-  )
+  throw usage(`"${spelled(path)}" has no flag "${word}".${suggestion} See "${spelled([...path, "--help"])}".`)
 }
 
 function checkArguments(command: Command, path: ReadonlyArray<string>, given: ReadonlyArray<string>): void {
   const wanted = command.arguments ?? []
-  if (given.length > wanted.length) {
+  if (given.length > wanted.length && wanted.at(-1)?.repeated !== true) {
     const what = wanted.length === 0 ? "takes no arguments" : `takes ${wanted.map((a) => `<${a.name}>`).join(" ")}`
     throw usage(
-      `"${spelled(path)}" ${what}, and "${given[wanted.length]}" is one too many. A flag starts with "--"; see "${spelled([...path, "--help"])}".`
+      `Unexpected argument "${given[wanted.length]}": "${spelled(path)}" ${what}. Flags start with "--". See ` +
+        `"${spelled([...path, "--help"])}".`
     )
   }
   const missing = wanted.find((argument, i) => argument.optional !== true && i >= given.length)
   if (missing !== undefined) {
-    throw usage(`"${spelled(path)}" needs a <${missing.name}> (${missing.doc}); see "${spelled([...path, "--help"])}".`)
+    throw usage(`Missing argument <${missing.name}>: ${missing.doc}. See "${spelled([...path, "--help"])}".`)
   }
 }
 
-/** Reads a command line. Throws a `CliFailure` with a sentence for anything that does not fit. */
+/** Parses a command line. Throws a `CliFailure` if it is invalid. */
 export function parse(root: Command, argv: ReadonlyArray<string>): Parsed {
   const { command, path } = descend(root, argv)
   const flags = new Map<string, Array<string>>()
@@ -134,14 +160,14 @@ export function parse(root: Command, argv: ReadonlyArray<string>): Parsed {
     } else if (equals >= 0) {
       const written = word.slice(equals + 1)
       if (written !== "true" && written !== "false") {
-        throw usage(`The flag "--${flag.name}" is a switch: write it alone, or as --${flag.name}=true or =false.`)
+        throw usage(`The flag "--${flag.name}" is a switch. Use it without a value, or with =true or =false.`)
       }
       value = written
     }
     const earlier = flags.get(flag.name)
     if (earlier === undefined) flags.set(flag.name, [value])
     else if (flag.repeated === true) earlier.push(value)
-    else throw usage(`The flag "--${flag.name}" is given twice ("${earlier[0]}" and "${value}"): leave one out.`)
+    else throw usage(`The flag "--${flag.name}" is given twice ("${earlier[0]}" and "${value}"). Remove one.`)
   }
   const help = flags.has("help")
   if (!help) checkArguments(command, path, positional)

@@ -158,7 +158,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "listener",
     value: "NAME=HOST:PORT",
-    doc: "Named listener, instead of the default one; may be followed by ,advertised=HOST:PORT and ,protocol=SASL_SSL",
+    doc: "Named listener to use instead of --kafka-port. Append ,protocol=SASL_SSL to set its security protocol, or ,advertised=HOST:PORT to set its advertised address",
     repeated: true,
     show: ({ listeners }) => (listeners ?? []).map(listenerText).join(","),
     read: (text, where, draft) => {
@@ -179,7 +179,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "advertised-addr",
     value: "HOST[:PORT]",
-    doc: "Address to advertise to clients",
+    doc: "Address that the broker advertises to clients",
     fallback: "the listening address",
     show: ({ advertised }) =>
       advertised === undefined ? "" : `${advertised.host}${advertised.port === undefined ? "" : `:${advertised.port}`}`,
@@ -199,7 +199,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "tls-key",
     value: "FILE",
-    doc: "PEM file with the private key, if it is not in --tls-cert",
+    doc: "PEM file with the private key, if the key is not in --tls-cert",
     show: ({ tlsKeyFile }) => tlsKeyFile ?? "",
     read: (text, where, draft) => {
       draft.tlsKeyFile = readText(text, where, "a file")
@@ -208,7 +208,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "tls-client-ca",
     value: "FILE",
-    doc: "PEM file with trusted CAs; clients must authenticate with a certificate from one of them (mTLS)",
+    doc: "Require client certificates (mTLS) signed by a CA in this PEM file",
     show: (values) => values.broker.get("ssl.truststore.location") ?? "",
     read: (text, where, draft) => {
       draft.broker.set("ssl.truststore.location", readText(text, where, "a file"))
@@ -218,7 +218,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "node-id",
     value: "N",
-    doc: "Id of this broker",
+    doc: "ID of this node, unique in the cluster",
     fallback: String(defaultNodeConfig.nodeId),
     show: (values) => String(values.nodeId),
     read: (text, where, draft) => {
@@ -228,7 +228,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "cluster-id",
     value: "ID",
-    doc: "Id of the cluster, the same on all nodes; by default a new cluster generates one",
+    doc: "Cluster ID, the same on all nodes. A new cluster generates one if this is not set",
     show: ({ clusterId }) => clusterId ?? "",
     read: (text, where, draft) => {
       // Kafka also accepts any text, not only a UUID.
@@ -239,7 +239,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "peer",
     value: "N@HOST:PORT",
-    doc: "Id and peer address of a cluster node; repeat for every node, including this one",
+    doc: "ID and peer address of a cluster node. Give it once per node, including this node",
     repeated: true,
     show: ({ peers }) => (peers ?? []).map(({ node, host, port }) => `${node}@${host}:${port}`).join(", "),
     read: (text, where, draft) => {
@@ -249,7 +249,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "peer-port",
     value: "PORT",
-    doc: "Port on which this node listens for its peers",
+    doc: "Port on which this node listens for other nodes",
     fallback: "this node's port in --peer",
     show: ({ peerPort }) => (peerPort === undefined ? "" : String(peerPort)),
     read: (text, where, draft) => {
@@ -259,9 +259,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "cluster-secret-file",
     value: "FILE",
-    doc:
-      "File with the secret that nodes use to authenticate each other; required beyond loopback, with SASL or " +
-      "with ACLs",
+    doc: "File with the shared secret that nodes use to authenticate each other. Required if the cluster uses non-loopback addresses, client authentication or ACLs",
     show: ({ clusterSecret }) => (clusterSecret === undefined ? "" : "(hidden)"),
     read: (text, where, draft) => {
       draft.clusterSecretFile = readText(text, where, "a file")
@@ -270,7 +268,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "previous-cluster-secret-file",
     value: "FILE",
-    doc: "File with the old secret, also accepted while the secret is rotated; none if the cluster had no secret",
+    doc: 'File with the old secret, which is also accepted while you rotate secrets. Pass "none" instead of a file if the cluster had no secret',
     show: ({ previousClusterSecret: secret }) => (secret instanceof Uint8Array ? "(hidden)" : (secret ?? "")),
     read: (text, where, draft) => {
       draft.previousClusterSecretFile = readText(text, where, "a file, or none")
@@ -279,7 +277,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-port",
     value: "PORT",
-    doc: "Port for the console, admin API, metrics and health checks; 0 picks a free port, off disables it",
+    doc: "HTTP port for the web console, traces, metrics and health checks; 0 picks a free port, off disables it",
     fallback: String(DEFAULT_ADMIN.port),
     show: ({ admin = DEFAULT_ADMIN }) => (admin === "off" ? admin : String(admin.port)),
     read: (text, where, draft) => {
@@ -290,7 +288,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-host",
     value: "ADDRESS",
-    doc: "Address of the admin port; any address but loopback requires --admin-key-file",
+    doc: "Address that the admin port listens on. A non-loopback address requires --admin-key-file",
     fallback: DEFAULT_ADMIN.host,
     show: ({ admin = DEFAULT_ADMIN }) => (admin === "off" ? "" : admin.host),
     read: (text, where, draft) => {
@@ -300,7 +298,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-key-file",
     value: "FILE",
-    doc: "File with the bearer token for the admin port: any text without spaces",
+    doc: "File with the bearer token that the admin port requires (text without spaces)",
     show: ({ admin }) => (typeof admin === "object" && admin.key !== undefined ? "(hidden)" : ""),
     read: (text, where, draft) => {
       draft.adminKeyFile = readText(text, where, "a file")
@@ -309,7 +307,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "otlp-url",
     value: "URL",
-    doc: "OpenTelemetry collector to export metrics and traces to, such as http://127.0.0.1:4318",
+    doc: "Export metrics and traces to this OpenTelemetry collector, such as http://127.0.0.1:4318",
     show: ({ otlpUrl }) => otlpUrl ?? "",
     read: (text, where, draft) => {
       draft.otlpUrl = readUrl(text, where)
@@ -318,7 +316,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "otlp-sample",
     value: "SHARE",
-    doc: "Fraction of all requests to export as traces, in addition to slow and failed ones, such as 0.01",
+    doc: "Fraction of all requests to export as traces, such as 0.01, in addition to slow and failed requests",
     fallback: "0",
     show: ({ otlpSample }) => String(otlpSample ?? 0),
     read: (text, where, draft) => {
@@ -331,7 +329,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "default-partitions",
     value: "N",
-    doc: "Default number of partitions for a new topic",
+    doc: "Default number of partitions for new topics",
     fallback: "1",
     show: (values) => values.broker.get("num.partitions") ?? "1",
     read: (text, where, draft) => {
@@ -346,14 +344,14 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   },
   {
     name: "unsafe-no-fsync",
-    doc: "Acknowledge writes without fsync; a power loss can lose them",
+    doc: "Acknowledge writes without waiting for fsync; a power failure can lose acknowledged records",
     show: (values) => String(values.durability === "unsafe-no-fsync"),
     read: durabilitySwitch("unsafe-no-fsync")
   },
   {
     name: "log-format",
     value: "FORMAT",
-    doc: `${LOG_FORMATS.join(", ")}`,
+    doc: `Log format: ${LOG_FORMATS.join(", ")}`,
     fallback: defaultNodeConfig.logFormat,
     show: (values) => values.logFormat,
     read: (text, where, draft) => {
@@ -363,7 +361,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "log-level",
     value: "LEVEL",
-    doc: `${LOG_LEVELS.join(", ")}`,
+    doc: `Log level: ${LOG_LEVELS.join(", ")}`,
     fallback: defaultNodeConfig.logLevel,
     show: (values) => values.logLevel,
     read: (text, where, draft) => {
