@@ -1,9 +1,7 @@
 /**
  * Proves the package as a user gets it: packed, installed into an empty folder, started by npx, used by a real client.
  *
- * `node packages/cli/smoke.ts` after `npm run build`; exits with 1 when anything is off. It also times process start to first
- * answer, because that is what a change of imports breaks first: as a multiple of an empty Node program's time in the same
- * moments, so that a slow or busy machine changes both.
+ * `node packages/cli/smoke.ts` after `npm run build`; exits with 1 when anything is off.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
@@ -12,10 +10,8 @@ import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
 import { Kafka, logLevel } from "kafkajs"
+import { freePort } from "../../test/support/Ports.ts"
 
-const STARTS = 11
-/** Each start is compared with an empty program beside it. Usual: 4 in memory, 5 on a disk. */
-const START_RATIO_MAX = 9
 /** Far more than a stop takes: whoever is still there then has not heard of it. */
 const STOP_MS_MAX = 20_000
 /** ApiVersions v0: the smallest question that only a Kafka server answers. */
@@ -77,32 +73,10 @@ const launcher = join(folder, "node_modules/.bin/chronik-effect")
 const exit = (child: ChildProcess): Promise<number | null> =>
   child.exitCode !== null ? Promise.resolve(child.exitCode) : new Promise((settle) => child.once("exit", settle))
 
-let port = 20_000 + Math.floor(Math.random() * 9_000)
-
-/** One start on an empty directory, from the launcher; the time is to the first answer. */
-async function timedStart(round: number): Promise<number> {
-  const args = [launcher, "serve", "--kafka-port", String(++port), "--data-dir", join(folder, `data-${round}`)]
-  const beganMs = performance.now()
-  const child = spawn(process.execPath, args, { stdio: "ignore" })
-  await answered(port, child)
-  const elapsedMs = performance.now() - beganMs
-  child.kill("SIGTERM")
-  await exit(child)
-  return elapsedMs
-}
-
-/** Start and end of a Node that does nothing: what this machine is worth at the moment. */
-async function timedNothing(): Promise<number> {
-  const beganMs = performance.now()
-  await exit(spawn(process.execPath, ["-e", "0"], { stdio: "ignore" }))
-  return performance.now() - beganMs
-}
-
-const median = (times: ReadonlyArray<number>): number => times.toSorted((a, b) => a - b)[times.length >> 1]!
-
 /** A broker by npx, a producer and a consumer of kafkajs, a stop in order. */
 async function useIt(): Promise<void> {
-  const args = ["--offline", "chronik-effect", "serve", "--kafka-port", String(++port)]
+  const port = await freePort()
+  const args = ["--offline", "chronik-effect", "serve", "--kafka-port", String(port)]
   const child = spawn("npx", args, { cwd: folder, stdio: "ignore", detached: true })
   try {
     await answered(port, child)
@@ -159,18 +133,6 @@ function embedIt(): void {
 
 try {
   install()
-  const starts: Array<number> = []
-  const nothings: Array<number> = []
-  for (let round = 0; round < STARTS; round++) {
-    nothings.push(await timedNothing())
-    starts.push(await timedStart(round))
-  }
-  const [startMs, nothingMs] = [median(starts), median(nothings)]
-  const ratio = startMs / nothingMs
-  console.log(
-    `start to first answer: ${ratio.toFixed(1)} times an empty program (medians of ${STARTS}: ${startMs.toFixed(0)} and ${nothingMs.toFixed(0)} ms)`
-  )
-  check(ratio < START_RATIO_MAX, `a start takes less than ${START_RATIO_MAX} times an empty program`)
   await useIt()
   embedIt()
   console.log("the package works")

@@ -9,7 +9,7 @@ import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { layer } from "@chronik-effect/server/Standalone.ts"
 import { Clock, Context, Effect, Exit, Layer, Scope } from "effect"
 import { expect, vi } from "vitest"
-import { runningClock } from "../support/Time.ts"
+import { IN_TIME, runningClock } from "../support/Time.ts"
 
 export interface OpenNode extends AsyncDisposable {
   readonly port: number
@@ -57,9 +57,9 @@ export const openNode = async (
 
 /** Nobody is connected but `open`, nothing is held, and nothing failed that a client could not be blamed for. */
 export const expectNothingLeft = async ({ listener, groups, errors }: OpenNode, open: number): Promise<void> => {
-  await vi.waitFor(() => expect(listener.stats.connectionsOpen).toBe(open), { timeout: 10_000, interval: 5 })
-  await vi.waitFor(() => expect(listener.receivedBytesInUse()).toBe(0), { timeout: 10_000, interval: 5 })
-  await vi.waitFor(() => expect(groups.waiting()).toBe(0), { timeout: 10_000, interval: 5 })
+  await vi.waitFor(() => expect(listener.stats.connectionsOpen).toBe(open), IN_TIME)
+  await vi.waitFor(() => expect(listener.receivedBytesInUse()).toBe(0), IN_TIME)
+  await vi.waitFor(() => expect(groups.waiting()).toBe(0), IN_TIME)
   expect(listener.hasReferences()).toBe(false)
   expect(listener.stats.outputBytes).toBe(0)
   expect(listener.stats.connectionsPaused).toBe(0)

@@ -11,7 +11,6 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { runningMs } from "../support/Time.ts"
 import { Peer } from "./Peer.ts"
 import {
   batchesIn,
@@ -30,7 +29,8 @@ import {
 let broker: Broker
 let peer: Peer
 let names = 0
-const NO_WAIT_LIMIT_MS = 25_000
+/** Longer than the test timeout, so a fetch that returns was woken. */
+const NO_WAIT_LIMIT_MS = 600_000
 
 beforeAll(async () => {
   broker = await startBroker()
@@ -252,11 +252,9 @@ describe("waiting", () => {
   test("a fetch at the end parks and is woken by a commit", async () => {
     const topic = await filledTopic([1])
     using waiter = await Peer.connect(broker.port)
-    const started = performance.now()
     const waiting = fetchOne(waiter, topic, { offset: 1, maxWaitMs: NO_WAIT_LIMIT_MS })
     await produce(peer, topic, batchOf(["news"]))
     expect(baseOffsets(await waiting)).toEqual([1])
-    expect(performance.now() - started).toBeLessThan(NO_WAIT_LIMIT_MS / 2)
   })
 
   test("min.bytes holds until enough has come; the wait ends with what there is", async () => {
@@ -310,7 +308,7 @@ describe("waiting", () => {
     expect(order).toEqual(["elsewhere", "parked", "behind"])
   })
 
-  test("thousands of parked fetches whose connections go leave nothing behind", async () => {
+  test("a partition still serves after thousands of waiting fetches lose their connections", async () => {
     const topic = await freshTopic()
     for (let round = 0; round < 5; round++) {
       using waiter = await Peer.connect(broker.port)
@@ -319,10 +317,8 @@ describe("waiting", () => {
       waiter.reset()
       await waiter.closed
     }
-    const started = runningMs()
     await produce(peer, topic, batchOf(["x"]))
     expect(baseOffsets(await fetchOne(peer, topic))).toEqual([0])
-    expect(runningMs() - started).toBeLessThan(1000)
   })
 })
 

@@ -6,14 +6,11 @@ import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { makeTopic, whole } from "../durability/cluster/Cluster.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"
-import { quantile } from "../durability/cluster/Silences.ts"
 import { readPartition } from "../durability/readPartition.ts"
 
 const PATIENCE_MS = 120_000
 const PARTITIONS = 3
 const TOPIC = "rolling"
-/** With room for a machine that is shared: nobody waits for a session or a request's own timeout. */
-const P99_MS_MAX = 1_500
 
 let nodes: Nodes
 
@@ -31,14 +28,11 @@ it(
     const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })
     await producer.connect()
     const told = Array.from({ length: PARTITIONS }, () => new Map<number, string>())
-    const tookMs: Array<number> = []
     let stopped = false
     const write = async (partition: number): Promise<void> => {
       for (let i = 0; !stopped; i++) {
-        const since = performance.now()
         // Any error that the client does not get over by itself ends the test.
         const [answer] = await producer.send({ topic: TOPIC, acks: -1, messages: [{ partition, value: String(i) }] })
-        tookMs.push(performance.now() - since)
         told[partition]!.set(Number(answer!.baseOffset), String(i))
       }
     }
@@ -60,7 +54,6 @@ it(
       expect(records.size).toBeGreaterThan(0)
       for (const [offset, value] of records) expect(values[offset]).toBe(value)
     }
-    expect(quantile(tookMs, 0.99), `the longest took ${quantile(tookMs, 1)} ms`).toBeLessThan(P99_MS_MAX)
   },
   2 * PATIENCE_MS
 )

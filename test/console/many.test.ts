@@ -1,4 +1,4 @@
-/** The console stays quick where there is a lot: 10,000 topics and 10,000 groups. */
+/** The console renders a bounded number of rows for 10,000 topics and 10,000 groups. */
 import { setGroupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
@@ -7,12 +7,10 @@ import { Kafka, logLevel } from "kafkajs"
 import type { Page } from "playwright-core"
 import { expect, it } from "vitest"
 import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
-import { runningMs } from "../support/Time.ts"
 import { hasBrowser, openBrowser, openPage } from "./Browser.ts"
 
 const MANY = 10_000
-/** Usual: less than a second, on two cores that tests share. */
-const LIMIT_MS = 5_000
+const ROWS_MAX = 500
 
 const names = (prefix: string) => Array.from({ length: MANY }, (_, i) => `${prefix}-${String(i).padStart(5, "0")}`)
 
@@ -31,33 +29,26 @@ async function fill(node: RunningNode): Promise<void> {
   await Effect.runPromise(Effect.scoped(commitAll))
 }
 
-/** From the key to the rows, and from a word in the search to the one row that has it. */
-async function timed(page: Page, key: string, first: string, last: string): Promise<ReadonlyArray<number>> {
-  const beganMs = runningMs()
+/** Opens a list by its key, and searches it for a row that is not rendered yet. */
+async function openAndSearch(page: Page, key: string, first: string, last: string): Promise<void> {
   await page.keyboard.press(key)
   await page.getByRole("link", { name: first, exact: true }).waitFor()
-  const openedMs = runningMs()
+  expect(await page.locator("tr").count()).toBeLessThan(ROWS_MAX)
   await page.keyboard.press("/")
   await page.keyboard.insertText(last)
   await page.getByRole("link", { name: last, exact: true }).waitFor()
-  const foundMs = runningMs()
   await page.keyboard.press("Escape")
-  return [openedMs - beganMs, foundMs - openedMs]
 }
 
-it.skipIf(!hasBrowser)("opens and searches among 10,000 topics and 10,000 groups at once", async () => {
+it.skipIf(!hasBrowser)("opens and searches among 10,000 topics and 10,000 groups", async () => {
   const node = await startNode({ admin: ANY_PORT })
   const browser = await openBrowser()
   try {
     await fill(node)
     const { page } = await openPage(browser, `http://localhost:${node.report.admin!.port}/`)
     await page.getByText("10,001 topics").waitFor()
-    const tookMs = [
-      ...(await timed(page, "2", "topic-00001", "topic-09999")),
-      ...(await timed(page, "3", "group-00001", "group-09999"))
-    ]
-    console.log(`opened and found within ${tookMs.map((ms) => ms.toFixed(0)).join(", ")} ms`)
-    expect(Math.max(...tookMs)).toBeLessThan(LIMIT_MS)
+    await openAndSearch(page, "2", "topic-00001", "topic-09999")
+    await openAndSearch(page, "3", "group-00001", "group-09999")
   } finally {
     await browser.close()
     await node.close()

@@ -14,7 +14,7 @@ import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Producer, stringSerializers } from "@platformatic/kafka"
 import { Effect } from "effect"
-import { BrokerProcess, emptyStartMs, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { readPartition } from "./readPartition.ts"
 
 const TOPIC = "killed"
@@ -29,10 +29,6 @@ export interface KillReport {
   readonly acknowledged: number
   readonly restartMsMedian: number
   readonly restartMsMax: number
-  /** Without the time that the broker's thread was ready to run while others had the processors. */
-  readonly restartOwnMsMedian: number
-  /** The same of starts on empty directories, one beside each restart. */
-  readonly emptyStartMsMedian: number
 }
 
 /** Larger than what goes through the write-ahead log. */
@@ -131,8 +127,6 @@ export const killRounds = async (
     "warn"
   ])
   const restarts: Array<number> = []
-  const own: Array<number> = []
-  const empty: Array<number> = []
   try {
     await broker.start()
     await makeTopic(broker.bootstrap)
@@ -147,8 +141,6 @@ export const killRounds = async (
       await running
       await broker.start()
       restarts.push(broker.readyMs)
-      own.push(broker.ownMs)
-      empty.push(await emptyStartMs())
       await verify(broker.bootstrap, load.acknowledged).catch((error: unknown) => {
         throw new Error(`round ${round} of seed ${seed}: ${error}\nThe broker said:\n${broker.output}`, {
           cause: error
@@ -158,15 +150,11 @@ export const killRounds = async (
         process.stdout.write(`round ${round}: ${count(load.acknowledged)} acknowledged, all there\n`)
     }
     restarts.sort((a, b) => a - b)
-    own.sort((a, b) => a - b)
-    empty.sort((a, b) => a - b)
     return {
       rounds,
       acknowledged: count(load.acknowledged),
       restartMsMedian: restarts[restarts.length >> 1]!,
-      restartMsMax: restarts.at(-1)!,
-      restartOwnMsMedian: own[own.length >> 1]!,
-      emptyStartMsMedian: empty[empty.length >> 1]!
+      restartMsMax: restarts.at(-1)!
     }
   } finally {
     await broker.dispose()

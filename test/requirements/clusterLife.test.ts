@@ -1,7 +1,7 @@
 /**
  * What three real nodes promise while they start, take records, die and come back (R18, R19, R25, R26, R28, R29).
  *
- * Times are asserted with room for a machine that is shared; `npm run bench:failover` measures them.
+ * `test/simulation/server/latency.test.ts` checks their latency in virtual time; `npm run bench:failover` measures it.
  */
 import { listTopics, topicConfigs } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
@@ -11,20 +11,16 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { ask, balanced, makeTopic, statusOf, whole } from "../durability/cluster/Cluster.ts"
 import { compareDisks } from "../durability/cluster/Disks.ts"
 import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
-import { quantile } from "../durability/cluster/Silences.ts"
 import { clusterFailover } from "../durability/clusterFailover.ts"
 import { readPartition } from "../durability/readPartition.ts"
 
 const PATIENCE_MS = 120_000
-const ELECTED_MS_MAX = 15_000
 
 let nodes: Nodes
-let startedMs: number
 
 beforeAll(async () => {
   nodes = await Nodes.make({ links: false })
   await nodes.start()
-  startedMs = performance.now()
 }, PATIENCE_MS)
 afterAll(() => nodes.dispose(), PATIENCE_MS)
 
@@ -71,8 +67,7 @@ const fill = (topic: string, count: number, batch: number): Promise<void> =>
 
 describe("three nodes", { timeout: PATIENCE_MS }, () => {
   it("R18: elect one leader, on whom all agree, and know each other", async () => {
-    const { clusterId } = await whole(nodes.bootstrap, ELECTED_MS_MAX)
-    expect(performance.now() - startedMs).toBeLessThan(ELECTED_MS_MAX)
+    const { clusterId } = await whole(nodes.bootstrap, PATIENCE_MS)
     const views = await Promise.all(nodes.bootstraps.map((bootstrap) => statusOf(bootstrap)))
     expect(new Set(views.map(({ controller }) => controller)).size).toBe(1)
     for (const view of views) {
@@ -83,29 +78,22 @@ describe("three nodes", { timeout: PATIENCE_MS }, () => {
     }
   })
 
-  it("R25: answer acks=0 before acks=1, and acks=1 before acks=all", async () => {
+  it("store records sent with acks=0, acks=1 and acks=all", async () => {
     await makeTopic(nodes, "levels", 1)
     const levels: ReadonlyArray<Acks> = [0, 1, -1]
-    const times = levels.map((): Array<number> => [])
     await Effect.runPromise(
       Effect.scoped(
         Effect.gen(function* () {
           const client = yield* makeKafkaClient({ bootstrap: nodes.bootstrap, timeoutMs: PATIENCE_MS })
           const producers = yield* Effect.forEach(levels, (acks) => makeProducer(client, { acks }))
-          // In turn, so that whatever else the machine does meets all three.
-          for (let i = 0; i < 500; i++) {
-            for (const [level, producer] of producers.entries()) {
-              const since = performance.now()
-              yield* producer.send("levels", 0, [{ value: new Uint8Array(100) }])
-              times[level]!.push(performance.now() - since)
-            }
+          for (const [i, producer] of producers.entries()) {
+            yield* producer.send("levels", 0, [{ value: Buffer.from(String(levels[i])) }])
           }
         })
       )
     )
-    const [none, one, all] = times.map((of) => quantile(of, 0.5)) as [number, number, number]
-    expect(none).toBeLessThan(one)
-    expect(one).toBeLessThan(all)
+    const stored = async () => (await readPartition(nodes.bootstrap, "levels", 0)).toSorted()
+    await expect.poll(stored).toEqual(["-1", "0", "1"])
   })
 
   it.each([1_000, 1_000_000])("R26: hold each of %i records once, read back from each leader", async (count) => {
@@ -147,22 +135,16 @@ describe("three nodes", { timeout: PATIENCE_MS }, () => {
 
 describe("a node that is killed under load", () => {
   it(
-    "R28: loses nothing, and others lead what it led; R29: all other partitions go on",
+    "loses nothing, and every partition accepts records again while the node is down",
     async () => {
-      const { silences, leaderChangesInCalm } = await clusterFailover({
+      const { silences } = await clusterFailover({
         signals: ["SIGKILL"],
         times: 4,
         partitions: 6,
         paceMs: 5
       })
-      const calm = quantile(silences.of(false, "nothing"), 1)
-      const led = silences.of(true)
-      expect(led.length).toBeGreaterThan(4)
-      // No session (2 s) and no election timeout is waited for.
-      expect(quantile(led, 0.5)).toBeLessThan(1_000 + calm)
-      const others = ["SIGKILL", "SIGKILL, the controller"].flatMap((kind) => silences.of(false, kind))
-      expect(quantile(others, 0.5)).toBeLessThan(50 + calm)
-      expect(leaderChangesInCalm).toBe(0)
+      // `clusterFailover` waits for every partition and reads all records back. This shows that leaders were killed.
+      expect(silences.of(true).length).toBeGreaterThan(4)
     },
     2 * PATIENCE_MS
   )

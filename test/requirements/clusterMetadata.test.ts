@@ -1,4 +1,4 @@
-/** Metadata on three real nodes. Times are asserted with room for a shared machine: `npm run bench:metadata` has the figures. */
+/** Metadata on three real nodes. `test/simulation/server/latency.test.ts` checks its latency in virtual time. */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
@@ -8,7 +8,6 @@ import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import type { AdminApi } from "../../packages/cli/src/admin/AdminApi.ts"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
-import { CLIENTS, measureMetadata } from "../benchmark/metadata.ts"
 import { ask, whole } from "../durability/cluster/Cluster.ts"
 import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
 import { PATIENCE_MS } from "../support/DevCluster.ts"
@@ -20,7 +19,9 @@ let addresses: ReadonlyArray<string>
 let admins: ReadonlyArray<AdminApi>
 
 beforeAll(async () => {
-  nodes = await Nodes.make({ links: false, args: ["--admin-port", "0", "--set", "metadata.acks=leader"] })
+  // With the default session, a busy host can get a node fenced, and its partitions elect other leaders.
+  const settings = ["metadata.acks=leader", "broker.session.timeout.ms=60000"].flatMap((one) => ["--set", one])
+  nodes = await Nodes.make({ links: false, args: ["--admin-port", "0", ...settings] })
   await nodes.start()
   await whole(nodes.bootstrap, PATIENCE_MS)
   addresses = nodes.processes.map(({ output }) => /admin\s+\D*(127\.0\.0\.1:\d+)/.exec(output)![1]!)
@@ -95,12 +96,6 @@ it("R41: a move is no faster than its throttle", async () => {
   await whole(nodes.bootstrap, PATIENCE_MS)
   // 5 MB, less the burst and the last piece.
   expect(performance.now() - since).toBeGreaterThan(3_000)
-})
-
-it("R6: 128 creations do not queue up; R13: a query waits for no timeout", async () => {
-  const { timings } = await Effect.runPromise(measureMetadata(nodes.bootstrap, NODES))
-  expect(timings["128 creations at once"].p50Ms).toBeLessThan(CLIENTS * timings["topic creation"].p50Ms)
-  expect(timings["metadata query"].p50Ms).toBeLessThan(100)
 })
 
 it("R5, R13: without a majority a creation times out, and queries are still answered", async () => {

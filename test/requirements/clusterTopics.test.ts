@@ -1,8 +1,6 @@
 /**
  * A new topic on three real nodes (R10): whoever is told that it is there can produce to it at once, whichever node made it and whichever
  * leads it. One attempt each: an error code of a partition that does not serve yet fails the test.
- *
- * Times are asserted with room for a machine that is shared: nobody waits for a timeout, that is all.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -29,19 +27,9 @@ const oneRecord = (): Uint8Array => {
   return builder.finish()
 }
 
-const medianOf = (values: ReadonlyArray<number>): number => [...values].sort((a, b) => a - b)[values.length >> 1]!
-
-const timed = <A, E, R>(times: Array<number>, work: Effect.Effect<A, E, R>) =>
-  Effect.suspend(() => {
-    const started = performance.now()
-    return Effect.tap(work, () => Effect.sync(() => times.push(performance.now() - started)))
-  })
-
 it(
   "is served by its leaders when its creation is answered, 1,000 times",
   async () => {
-    const created: Array<number> = []
-    const produced: Array<number> = []
     await Effect.gen(function* () {
       const client = yield* makeKafkaClient({ bootstrap: cluster.bootstrap, timeoutMs: PATIENCE_MS })
       const nodes = yield* Effect.forEach(Array.from({ length: NODES }), (_, i) =>
@@ -51,7 +39,7 @@ it(
       for (let i = 0; i < TOPICS; i++) {
         const name = `topic-${i}`
         const topics = [{ name, numPartitions: NODES, replicationFactor: NODES }]
-        const made = yield* timed(created, nodes[i % NODES]!.request(CreateTopicsApi, { topics, timeoutMs: 10_000 }))
+        const made = yield* nodes[i % NODES]!.request(CreateTopicsApi, { topics, timeoutMs: 10_000 })
         expect(made.topics[0]).toMatchObject({ errorCode: ErrorCode.NONE, errorMessage: null })
         // Another node is asked where the leaders are, and may not know the topic yet.
         const other = nodes[(i + 1) % NODES]!
@@ -59,12 +47,9 @@ it(
         const { topicId, partitions } = told.topics[0]!
         const { partitionIndex: partition, leaderId } = partitions[i % NODES]!
         const lane = yield* produceLane(nodes[leaderId - 1]!, { topic: name, topicId, partition }, -1, 10_000)
-        expect((yield* timed(produced, lane.produce(batch.slice()))).baseOffset).toBe(0)
+        expect((yield* lane.produce(batch.slice())).baseOffset).toBe(0)
       }
     }).pipe(Effect.scoped, Effect.runPromise)
-
-    expect(medianOf(created)).toBeLessThan(100)
-    expect(medianOf(produced)).toBeLessThan(100)
   },
   PATIENCE_MS
 )

@@ -6,13 +6,12 @@
  */
 import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
-import { mkdtempSync, readFileSync, rmSync } from "node:fs"
+import { mkdtempSync, rmSync } from "node:fs"
 import { connect } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { LAUNCHER } from "./Launcher.ts"
 import { freePort } from "./Ports.ts"
-import { runningMs } from "./Time.ts"
 
 export { freePort }
 
@@ -29,7 +28,6 @@ export class BrokerProcess {
   /** How long a start may take on a machine that others use as well. */
   readyMsMax = READY_MS_MAX
   #child: ChildProcess | undefined
-  #spawnedMs = Number.NaN
   readonly #args: ReadonlyArray<string>
   readonly #entry: string
   readonly #named: boolean
@@ -56,18 +54,8 @@ export class BrokerProcess {
     return this.#child.pid
   }
 
-  /**
-   * From the last spawn until now, without the time in which the machine stood still or others had the processors that its main thread
-   * was ready to use: the tests of other files do not count. The two may overlap, so it is no less than what that thread has computed.
-   */
-  get ownMs(): number {
-    const [ranNanos, queuedNanos] = readFileSync(`/proc/${this.pid}/task/${this.pid}/schedstat`, "utf8").split(" ")
-    return Math.max(Number(ranNanos) / 1e6, runningMs() - this.#spawnedMs - Number(queuedNanos) / 1e6)
-  }
-
   async start(): Promise<void> {
     const started = performance.now()
-    this.#spawnedMs = runningMs()
     const address = this.#named ? ["--kafka-port", String(this.port)] : []
     const args = [this.#entry, "serve", "--data-dir", this.dataDir, ...address, ...this.#args]
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] })
@@ -118,20 +106,6 @@ export class BrokerProcess {
       // A refused connection comes back at once; a short pause leaves the core to the one who starts.
       await new Promise((next) => setTimeout(next, 2))
     }
-  }
-}
-
-/**
- * What a start costs that finds nothing to recover, without the wait for a processor: the measure for other starts of the same
- * minute, because a fixed number of milliseconds says more about the machine than about them.
- */
-export const emptyStartMs = async (launcher = LAUNCHER): Promise<number> => {
-  const broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"], launcher)
-  try {
-    await broker.start()
-    return broker.ownMs
-  } finally {
-    await broker.dispose()
   }
 }
 

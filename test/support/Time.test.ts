@@ -1,25 +1,13 @@
-import { setTimeout as pause } from "node:timers/promises"
 import { expect, it } from "vitest"
-import { runningMs } from "./Time.ts"
+import { loopMs, STEP_MS_MAX } from "./Time.ts"
 
-const counted = async (work: () => unknown): Promise<number> => {
-  const since = runningMs()
-  await work()
-  return runningMs() - since
-}
-
-it("a process that stands still is not charged for it", async () => {
-  expect(await counted(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300))).toBeLessThan(150)
+it("stops while the event loop is blocked", () => {
+  const before = loopMs()
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10 * STEP_MS_MAX)
+  expect(loopMs() - before).toBeLessThan(2 * STEP_MS_MAX)
 })
 
-it("work counts, and so does waiting", async () => {
-  const compute = () => {
-    const since = process.threadCpuUsage()
-    while (process.threadCpuUsage(since).user < 100_000) Math.hypot(...new Array(1_000).fill(1))
-  }
-  expect(await counted(compute)).toBeGreaterThan(90)
-  const wait = async () => {
-    for (let i = 0; i < 10; i++) await pause(10)
-  }
-  expect(await counted(wait)).toBeGreaterThan(80)
+it("advances while the event loop runs", async () => {
+  const before = loopMs()
+  await expect.poll(() => loopMs() - before).toBeGreaterThan(4 * STEP_MS_MAX)
 })

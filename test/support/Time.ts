@@ -1,51 +1,35 @@
-/**
- * Time for tests on a machine that is shared, and may stand still for seconds at any moment.
- *
- * `runningMs` leaves that out: a timer is due every few milliseconds, and of a longer gap only so much counts as the process has
- * computed in it. So work counts, and so does a wait for a timer, a socket or another process; a call that blocks this one does not.
- */
+/** Time for tests that must give the same result on a fast host and on a slow or stalled one. */
 import { Clock, Effect } from "effect"
 
-/** For `vi.waitFor`, which by itself gives up after a second. A limit for what hangs, not a measure. */
+/** Options for `vi.waitFor`, which gives up after one second by default. The timeout only catches hangs. */
 export const IN_TIME = { timeout: 30_000, interval: 10 }
 
 const TICK_MS = 10
-/** Up to so long a gap counts whole. */
-const GAP_MS_MAX = 25
+/** The most that one iteration of the event loop adds to `loopMs`. */
+export const STEP_MS_MAX = 25
 
-const computedMs = (): number => {
-  const { user, system } = process.threadCpuUsage()
-  return (user + system) / 1_000
+let lastTick: { readonly realMs: number; readonly loopMs: number } | undefined
+
+const tick = (): void => {
+  const realMs = performance.now()
+  lastTick = { realMs, loopMs: lastTick === undefined ? realMs : loopMsAt(realMs) }
 }
 
-let last: { readonly atMs: number; readonly computedMs: number } | undefined
-let stoodMs = 0
+const loopMsAt = (realMs: number): number => lastTick!.loopMs + Math.min(STEP_MS_MAX, realMs - lastTick!.realMs)
 
-const tick = (atMs: number): void => {
-  const now = { atMs, computedMs: computedMs() }
-  if (last === undefined) setInterval(() => tick(performance.now()), TICK_MS).unref()
-  else stoodMs += Math.max(0, atMs - last.atMs - Math.max(GAP_MS_MAX, now.computedMs - last.computedMs))
-  last = now
+/** Returns a monotonic time that follows real time while the event loop keeps up, and stops while it is busy or stalled. */
+export const loopMs = (): number => {
+  if (lastTick === undefined) {
+    tick()
+    setInterval(tick, TICK_MS).unref()
+  }
+  return loopMsAt(performance.now())
 }
 
-const stoodUntil = (atMs: number): number => {
-  if (last === undefined || atMs - last.atMs > GAP_MS_MAX) tick(atMs)
-  return stoodMs
-}
-
-/** For how long this process has stood still since it first asked. */
-export const stoodStillMs = (): number => stoodUntil(performance.now())
-
-/** As `performance.now()`, without that. Never goes back. */
-export const runningMs = (): number => {
-  const atMs = performance.now()
-  return atMs - stoodUntil(atMs)
-}
-
-/** For a node in this process: its sessions, deadlines and quotas stand still when the test that must keep up with them does. */
+/** Returns a clock on `loopMs` for a node in the test's process, so that its sessions and quotas cannot outrun the test. */
 export const runningClock = (): Clock.Clock => {
   const real = Effect.runSync(Effect.service(Clock.Clock))
-  const nanos = () => BigInt(Math.round(runningMs() * 1e6))
+  const nanos = () => BigInt(Math.round(loopMs() * 1e6))
   return Object.create(real, {
     monotonicTimeNanosUnsafe: { value: nanos },
     monotonicTimeNanos: { value: Effect.sync(nanos) }

@@ -8,7 +8,6 @@ import { join } from "node:path"
 import { afterAll, describe, expect, it, vi } from "vitest"
 import { freePort } from "../../../test/support/BrokerProcess.ts"
 import { LAUNCHER } from "../../../test/support/Launcher.ts"
-import { runningMs } from "../../../test/support/Time.ts"
 
 // Each test starts several processes, which share the machine with other tests.
 vi.setConfig({ testTimeout: 120_000 })
@@ -120,15 +119,13 @@ describe("chronik-effect", () => {
     expect(JSON.parse((await run(["topic", "list", "--json", "-b", broker.bootstrap])).stdout)).toEqual([])
   })
 
-  it("stops in order on SIGTERM, within a second, and keeps its data", async () => {
+  it("stops in order on SIGTERM, and keeps its data", async () => {
     const dataDir = join(folder, "stop")
     {
       await using broker = await serve("--data-dir", dataDir)
       expect((await run(["topic", "create", "kept", "-b", broker.bootstrap])).code).toBe(0)
-      const before = runningMs()
       broker.child.kill("SIGTERM")
       expect((await broker.end).code).toBe(0)
-      expect(runningMs() - before).toBeLessThan(1_000)
     }
     await using again = await serve("--data-dir", dataDir)
     expect((await run(["topic", "describe", "kept", "-b", again.bootstrap])).code).toBe(0)

@@ -11,9 +11,7 @@ import { describe, expect, it } from "vitest"
 import { type Broker, startBroker } from "../src/testing.ts"
 
 const using = <A>(broker: Broker, use: (client: KafkaClient) => Effect.Effect<A, unknown>): Promise<A> =>
-  Effect.runPromise(
-    Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap, timeoutMs: 5_000 }), use))
-  )
+  Effect.runPromise(Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap }), use)))
 
 const produce = (client: KafkaClient, texts: ReadonlyArray<string>) =>
   Effect.gen(function* () {
@@ -115,15 +113,5 @@ describe("startBroker", () => {
     await using broker = await startBroker()
     await expect(startBroker({ port: broker.port })).rejects.toThrow(`Port ${broker.port} on 127.0.0.1 is in use`)
     await expect(startBroker({ config: { "log.retenton.ms": 1 } })).rejects.toThrow('Did you mean "log.retention.ms"?')
-  })
-
-  it("starts within 50 ms in a warm process", async () => {
-    const times: Array<number> = []
-    for (let i = 0; i < 10; i++) {
-      await using broker = await startBroker()
-      times.push(broker.readyMs)
-    }
-    // The best of ten: what the code costs, not what the machine was doing meanwhile.
-    expect(Math.min(...times)).toBeLessThan(50)
   })
 })

@@ -12,9 +12,7 @@ let broker: Broker
 let at: ReadonlyArray<string>
 
 const using = <A>(use: (client: KafkaClient) => Effect.Effect<A, unknown>): Promise<A> =>
-  Effect.runPromise(
-    Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap, timeoutMs: 5_000 }), use))
-  )
+  Effect.runPromise(Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap }), use)))
 
 /** Ten records in each partition, one a second from the epoch on. */
 const fill = (client: KafkaClient, topic: string, partitions: number) =>

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest"
+import { countCalls } from "../../../../test/support/CallCount.ts"
 import { Prng } from "../../src/base/Prng.ts"
 import { Controller, type ControllerReady, defaultControllerOptions } from "../../src/controller/Controller.ts"
 import type { Command } from "../../src/metadata/Command.ts"
@@ -154,21 +155,10 @@ describe("the work of a fail-over", () => {
   })
 
   it("grows linearly", () => {
-    // Of this thread alone, and the best of several: a loaded machine makes time, not work.
-    const workMs = (): number => {
-      const { user, system } = process.threadCpuUsage()
-      return (user + system) / 1000
+    const calls = (count: number): number => {
+      const cluster = new Cluster(count, 100)
+      return countCalls(() => cluster.failOver())
     }
-    const best = (count: number): number => {
-      const times = Array.from({ length: 3 }, () => {
-        const cluster = new Cluster(count, 100)
-        const before = workMs()
-        cluster.failOver()
-        return workMs() - before
-      })
-      return Math.min(...times)
-    }
-    best(1_000)
-    expect(best(10_000)).toBeLessThan(best(1_000) * 10 * 4)
+    expect(calls(5_000) / calls(500)).toBeLessThan(12)
   })
 })

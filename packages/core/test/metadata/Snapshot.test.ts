@@ -1,3 +1,4 @@
+import { getHeapStatistics } from "node:v8"
 import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import type { CreateTopic } from "../../src/metadata/Command.ts"
@@ -152,20 +153,17 @@ describe("the image of many topics", () => {
     partitions: [{ replicas: [1], isr: [1], leader: 1 }],
     configs: []
   })
-  /** Processor time of `images` images of that many topics: other processes of the machine do not count. */
-  const cpuMs = (images: number, count: number): number => {
+  const allocatedBytes = (images: number, count: number): number => {
     const list = Array.from({ length: count }, (_, n) => creation(n))
-    const started = process.cpuUsage()
+    const before = getHeapStatistics().total_allocated_bytes
     for (let i = 0; i < images; i++) expect(replayAll(list).topicCount).toBe(count)
-    const { user, system } = process.cpuUsage(started)
-    return (user + system) / 1_000
+    return getHeapStatistics().total_allocated_bytes - before
   }
 
   it("grows linearly to 10,000", () => {
-    // The same number of topics in ten images and in one. Work that grew with the image would make the one ten times as dear.
-    const best = (images: number, count: number) => Math.min(...Array.from({ length: 5 }, () => cpuMs(images, count)))
-    const [many, one] = [best(10, 1_000), best(1, 10_000)]
-    expect(one).toBeLessThan(many * 7)
+    // The same number of topics in ten images and in one. If each creation copied the image, the ratio would be ten.
+    const [many, one] = [allocatedBytes(10, 1_000), allocatedBytes(1, 10_000)]
+    expect(one / many).toBeLessThan(3)
   })
 
   it("never gives a stream number twice, also after deletions and a snapshot", () => {

@@ -1,5 +1,6 @@
 import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
+import { countCalls } from "../../../../test/support/CallCount.ts"
 import { type PlacedPartition, type SpreadNode, spread } from "../../src/metadata/Spread.ts"
 
 const nodes = (count: number, rackOf: (node: number) => string | null = () => null): ReadonlyArray<SpreadNode> =>
@@ -110,12 +111,9 @@ describe("spreading replicas", () => {
     )
   })
 
-  it("plans ten thousand partitions on a hundred nodes within a moment", () => {
+  it("plans ten thousand partitions on a hundred nodes with bounded work", () => {
     const before = Array.from({ length: 100 }, (_, i) => topic(`t${i}`, 100, 3, 90)).flat()
-    const began = process.cpuUsage()
-    const moved = spread(nodes(100), before)
-    const { user } = process.cpuUsage(began)
-    expect(moved.length).toBeGreaterThan(1_000)
-    expect(user / 1_000).toBeLessThan(5_000)
+    const calls = countCalls(() => expect(spread(nodes(100), before).length).toBeGreaterThan(1_000))
+    expect(calls / before.length).toBeLessThan(5_000)
   })
 })

@@ -20,10 +20,10 @@ test("a union holds what either set does, in order, and is the set itself where 
   )
 })
 
-test("a hundred thousand partitions join, and are looked up, in a moment", () => {
-  const all = Array.from({ length: 100_000 }, (_, i) => i)
+test("a million partitions join and are looked up, which would time out with a linear search", () => {
+  const all = Array.from({ length: 1_000_000 }, (_, i) => i)
   const set = partitionSet([["t", all.filter((i) => i % 2 === 0)]])
   const both = union(set, partitionSet([["t", all]]))
-  expect(countPartitions(both)).toBe(100_000)
+  expect(countPartitions(both)).toBe(1_000_000)
   expect(all.every((partition) => holds(both, "t", partition))).toBe(true)
-}, 5_000)
+})

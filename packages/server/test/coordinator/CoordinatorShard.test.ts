@@ -20,6 +20,7 @@ import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber, Logger, Scheduler, type Scope } from "effect"
 import { TestClock } from "effect/testing"
+import { startCountingCalls } from "../../../../test/support/CallCount.ts"
 import { Deadlines } from "../../src/actor/Deadlines.ts"
 import { restarts } from "../../src/actor/Supervisor.ts"
 import { CoordinatorLogUnreadable } from "../../src/coordinator/CoordinatorLog.ts"
@@ -451,7 +452,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  it.live("a hundred thousand commits are loaded well within a second", () =>
+  it.live("a hundred thousand commits are loaded with bounded work per commit", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       const writer = yield* open(log)
@@ -460,17 +461,14 @@ describe("a coordinator's shard", () => {
         yield* writer.ask(commit(i, { groupId: `g${i}`, offsets }))
       }
       expect(log.records).toBe(100_000)
-      const started = process.threadCpuUsage()
+      const stopCounting = startCountingCalls()
       const reader = yield* open(log)
       const loaded = yield* reader.read(
         (machine) => machine.groups.size,
         () => -1
       )
-      // The time of the processor: that of the clock belongs to all tests that run meanwhile.
-      const { user, system } = process.threadCpuUsage(started)
-      const tookMs = (user + system) / 1_000
+      expect(stopCounting() / log.records).toBeLessThan(200)
       expect(loaded).toBe(100)
-      expect(tookMs).toBeLessThan(1_000)
     }).pipe(Effect.scoped, Effect.provide(Deadlines.layer))
   )
 })

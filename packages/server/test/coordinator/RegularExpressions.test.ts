@@ -1,6 +1,5 @@
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { runningMs } from "../../../../test/support/Time.ts"
 import { type Matcher, makeRegularExpressions } from "../../src/coordinator/RegularExpressions.ts"
 
 const { compile, load } = makeRegularExpressions()
@@ -41,15 +40,13 @@ describe("regular expressions of clients", () => {
     })
   )
 
-  it.effect("no expression takes long, whatever the name", () =>
+  it.effect("matches expressions on which a backtracking engine would never finish", () =>
     Effect.gen(function* () {
       yield* load
       const name = "a".repeat(249)
-      const started = runningMs()
       for (const pattern of ["(a*)*b", "(a+)+$x", "(a|aa)+b", "(.*)*(.*)*(.*)*b"]) {
         expect(matcher(pattern).matches(name)).toBe(false)
       }
-      expect(runningMs() - started).toBeLessThan(2_000)
     })
   )
 })

@@ -55,6 +55,6 @@ it("says why it has refused a certificate where one is required", async () => {
     .on("error", () => {})
     .resume()
   await expect
-    .poll(() => warnings, { timeout: 5_000 })
+    .poll(() => warnings)
     .toEqual(["A connection from 127.0.0.1 was closed: its certificate is not taken: CERT_HAS_EXPIRED."])
 })

@@ -6,7 +6,7 @@ import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Exit, Fiber } from "effect"
 import { TestClock } from "effect/testing"
-import { runningMs } from "../../../../test/support/Time.ts"
+import { startCountingCalls } from "../../../../test/support/CallCount.ts"
 import { creation, LogByHand, layerByHand, registration, startNode, topicId } from "./MetadataHarness.ts"
 
 const byHand = <A, E>(
@@ -253,21 +253,19 @@ describe("many topics", () => {
       })
       yield* node.store.propose(registration())
       const round = (from: number, count: number) =>
-        Effect.gen(function* () {
-          const started = runningMs()
-          yield* Effect.forEach(
-            Array.from({ length: count }, (_, n) => creation(`t${from + n}`, from + n)),
-            (command) => node.store.propose(command, 60_000),
-            { concurrency: 128, discard: true }
-          )
-          return runningMs() - started
-        })
+        Effect.forEach(
+          Array.from({ length: count }, (_, n) => creation(`t${from + n}`, from + n)),
+          (command) => node.store.propose(command, 60_000),
+          { concurrency: 128, discard: true }
+        )
+      const callsOfRound = (from: number, count: number) =>
+        Effect.suspend(() => Effect.map(round(from, count), startCountingCalls()))
       yield* round(0, 1_000)
-      const early = yield* round(1_000, 1_000)
+      const early = yield* callsOfRound(1_000, 1_000)
       yield* round(2_000, 7_000)
-      const late = yield* round(9_000, 1_000)
+      const late = yield* callsOfRound(9_000, 1_000)
       expect(node.store.image().topicCount).toBe(10_000)
-      expect(late).toBeLessThan(Math.max(early, 60) * 5)
+      expect(late / early).toBeLessThan(1.5)
       expect(node.store.image().topicById(topicId(9_999))!.name).toBe("t9999")
       expect(node.store.pending()).toBe(0)
       expect(encodeSnapshot(node.store.image()).length).toBeLessThan(2_000_000)

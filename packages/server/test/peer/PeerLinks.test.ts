@@ -152,7 +152,7 @@ describe("peers", () => {
           if (!socket.destroyed) socket.write(Uint8Array.of(0))
           expect(socket.destroyed).toBe(true)
         },
-        { timeout: 4_000 }
+        { timeout: 30_000 }
       )
     })
   })

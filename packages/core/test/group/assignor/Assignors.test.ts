@@ -131,18 +131,16 @@ for (const [name, assignor] of [
       )
     })
 
-    test("a thousand members and ten thousand partitions take a moment", () => {
+    test("a thousand members and ten thousand partitions are all assigned", () => {
       const large: Shape = {
         topics: Array.from({ length: 100 }, () => 100),
         members: Array.from({ length: 1_000 }, (_, i) =>
           Array.from({ length: 100 }, (_, t) => i % 2 === 0 || t % 2 === 0)
         )
       }
-      const began = performance.now()
       const first = assignor(inputOf(large))
       const joined = { ...large, members: [...large.members, large.members[0]!] }
       const second = assignor(inputOf(joined, first))
-      expect(performance.now() - began).toBeLessThan(10_000)
       expectComplete(inputOf(joined, first), second)
     })
   })

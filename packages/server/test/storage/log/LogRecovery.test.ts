@@ -3,6 +3,7 @@ import { DiskError } from "@chronik-effect/server/io/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { Cause, Effect, Exit, Logger } from "effect"
 import { describe, expect, it } from "vitest"
+import { startCountingCalls } from "../../../../../test/support/CallCount.ts"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import {
   append,
@@ -314,7 +315,7 @@ describe("recovery of partition logs", () => {
       })
     ))
 
-  it("ten thousand partitions open within a second of processor time, after a stop and after a crash", () =>
+  it("ten thousand partitions open with bounded work each, after a stop and after a crash", () =>
     run(
       Effect.gen(function* () {
         const disk = DiskMemory.make()
@@ -330,11 +331,10 @@ describe("recovery of partition logs", () => {
         yield* world.close
         for (const kind of ["clean", "after a crash"]) {
           if (kind !== "clean") disk.remove("/data/partitions.checkpoint")
-          const before = process.cpuUsage()
+          const stopCounting = startCountingCalls()
           world = yield* start(disk, options)
           for (let stream = 1; stream <= count; stream++) openStream(world, stream)
-          const { user, system } = process.cpuUsage(before)
-          expect((user + system) / 1000, `processor ms, ${kind}`).toBeLessThan(1500)
+          expect(stopCounting() / count, `calls per partition, ${kind}`).toBeLessThan(250)
           expect(world.stores.find(count)!.logEndOffset).toBe(1)
           world.stores.sweep(() => true)
           yield* world.close
