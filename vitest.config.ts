@@ -1,47 +1,61 @@
+/**
+ * The folder of a test file decides its project. `npm test` runs unit, unit-isolated and smoke, which need only Node.
+ * `npm run test:all` adds simulation and process.
+ */
 import { defineConfig } from "vitest/config"
+import ClustersFirst from "./test/support/ClustersFirst.ts"
 import ClosingLine from "./test/support/closingLine.ts"
 
-/** These change no global state and leave nothing running, so they can share a process and load the sources once. */
-const UNITS = [
+/** Tests that open no socket, start no process and change no global state. They share a worker, which loads the sources once. */
+const UNIT = [
   "packages/core/test/**/*.test.ts",
   "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,replication,storage}/**/*.test.ts",
   "packages/cli/test/{args,render,settings}/**/*.test.ts",
-  "test/simulation/{check,kernel,workload}/**/*.test.ts",
   "test/tidy/**/*.test.ts"
 ]
-/** These need modules of their own: the first expects unused CRC memory, and the others call `vi.mock`, which needs Vite's module runner. */
-const OWN_MODULES = [
+/** Unit tests that need their own modules: the first expects unused CRC memory, and the others call `vi.mock`. */
+const UNIT_ISOLATED = [
   "packages/core/test/base/Crc32c.test.ts",
   "packages/server/test/io/FileSyncs.test.ts",
   "packages/server/test/security/Users.test.ts"
 ]
-/** Projects of users, for other test runners: `npm run installed` runs them. */
+/** A real broker and a real client. */
+const SMOKE = ["test/smoke/**/*.test.ts"]
+/** The simulators, in virtual time with fixed seeds. */
+const SIMULATION = ["test/simulation/**/*.test.ts"]
+/** All other tests. They use real sockets, disks and processes, and some need programs such as kcat or Chromium. */
+const PROCESS = ["packages/*/test/**/*.test.ts", "test/**/*.test.ts"]
+/** Sample projects for other test runners, which `npm run installed` runs. */
 const NO_TESTS = ["**/node_modules/**", "test/install/projects/**"]
 
 const shared = {
-  // A limit for what hangs, not a measure: tests that start brokers share two cores.
+  // These limits only catch hangs. No test may depend on the speed of the host.
   testTimeout: 120_000,
   hookTimeout: 120_000,
   expect: { poll: { timeout: 30_000 } },
-  setupFiles: ["test/support/seedSetup.ts"]
+  setupFiles: ["test/support/compileCacheSetup.ts", "test/support/seedSetup.ts"]
 }
-/** Node loads the sources itself. Vite's module runner turns every use of an import into a getter call. */
+/** Node loads the sources itself. Vite's module runner, which `vi.mock` needs, turns every use of an import into a getter call. */
 const native = { ...shared, experimental: { viteModuleRunner: false, nodeLoader: false } }
 
 export default defineConfig({
   test: {
     maxWorkers: 2,
-    globalSetup: "test/support/bundleSetup.ts",
+    sequence: { sequencer: ClustersFirst },
     reporters: ["default", new ClosingLine()],
     projects: [
-      { test: { ...native, name: "units", include: UNITS, exclude: OWN_MODULES, isolate: false } },
-      { test: { ...shared, name: "own modules", include: OWN_MODULES } },
+      { test: { ...native, name: "unit", include: UNIT, exclude: UNIT_ISOLATED, isolate: false } },
+      { test: { ...shared, name: "unit-isolated", include: UNIT_ISOLATED } },
+      { test: { ...native, name: "smoke", include: SMOKE } },
+      // A server simulation takes seconds of CPU time, and some tests run several.
+      { test: { ...native, name: "simulation", include: SIMULATION, testTimeout: 300_000 } },
       {
         test: {
           ...native,
-          name: "broker",
-          include: ["packages/*/test/**/*.test.ts", "test/**/*.test.ts"],
-          exclude: [...UNITS, ...OWN_MODULES, ...NO_TESTS]
+          name: "process",
+          include: PROCESS,
+          exclude: [...UNIT, ...UNIT_ISOLATED, ...SMOKE, ...SIMULATION, ...NO_TESTS],
+          globalSetup: "test/support/bundleSetup.ts"
         }
       }
     ]

@@ -1,13 +1,16 @@
 /**
- * Plants each bug of the list and hunts it. Fails when one is not found within its seeds, or when its text no longer fits.
+ * Applies each mutation and checks that the simulator detects it. Fails if a mutation is not detected within its seeds, or if its
+ * text no longer matches the source.
  *
  *   npm run simulate:mutations -- [--server] [--only name] [--quarter 0..3] [--processes 2]
  *
- * A run of the whole list writes the table into docs/simulation.md; a part of it only reports.
+ * A mutation's name decides its quarter, so adding or removing one does not change which others CI runs.
+ * A run of the whole list updates the table in docs/internals/simulation.md.
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { availableParallelism } from "node:os"
 import { parseArgs } from "node:util"
+import { crc32 } from "node:zlib"
 import { DEFAULT_WORLD, SERVER_WORLD } from "../hunt/Jobs.ts"
 import { EMPTY_DOCUMENT, placeTable } from "./Document.ts"
 import { isGood, renderResult, renderTable, tryMutations } from "./Harness.ts"
@@ -15,7 +18,7 @@ import { ROOT } from "./Mutation.ts"
 import { SERVER_MUTATIONS } from "./mutations/server.ts"
 import { MUTATIONS } from "./mutations.ts"
 
-const DOCUMENT = `${ROOT}docs/simulation.md`
+const DOCUMENT = `${ROOT}docs/internals/simulation.md`
 const QUARTERS = 4
 
 const { values } = parseArgs({
@@ -29,16 +32,16 @@ const { values } = parseArgs({
 
 const all = values.server ? SERVER_MUTATIONS : MUTATIONS
 const chosen = all.filter(
-  (mutation, index) =>
+  (mutation) =>
     (values.only === undefined || mutation.name === values.only) &&
-    (values.quarter === undefined || index % QUARTERS === Number(values.quarter) % QUARTERS)
+    (values.quarter === undefined || crc32(mutation.name) % QUARTERS === Number(values.quarter))
 )
 if (chosen.length === 0) {
-  console.error(values.only === undefined ? "there are no mutations to plant" : `there is no mutation "${values.only}"`)
+  console.error("No mutation matches. --only takes the exact name of a mutation, and --quarter a number from 0 to 3.")
   process.exit(2)
 }
 
-// An exit takes the child processes along; a signal alone would not.
+// The exit handler kills the child processes, and it does not run on a signal.
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1))
 
 const startedMs = performance.now()
@@ -54,5 +57,5 @@ if (chosen.length === all.length) {
   writeFileSync(DOCUMENT, placeTable(document, renderTable(results), values.server ? "server mutations" : undefined))
 }
 const seconds = (performance.now() - startedMs) / 1_000
-console.log(`${results.length} mutations, ${bad.length} not found or unsound, ${seconds.toFixed(1)} s`)
+console.log(`${results.length} mutations, ${bad.length} undetected or unsound, ${seconds.toFixed(1)} s`)
 process.exitCode = bad.length > 0 ? 1 : 0
