@@ -21,8 +21,8 @@ const UNIT_ISOLATED = [
 ]
 /** A real broker and a real client. */
 const SMOKE = ["test/smoke/**/*.test.ts"]
-/** The simulators, in virtual time with fixed seeds. */
-const SIMULATION = ["test/simulation/**/*.test.ts"]
+/** The simulators and the crash-at-every-write tests: virtual time, simulated disks and fixed seeds. */
+const SIMULATION = ["test/simulation/**/*.test.ts", "test/durability/*Everywhere.test.ts"]
 /** All other tests. They use real sockets, disks and processes, and some need programs such as kcat or Chromium. */
 const PROCESS = ["packages/*/test/**/*.test.ts", "test/**/*.test.ts"]
 /** Sample projects for other test runners, which `npm run installed` runs. */

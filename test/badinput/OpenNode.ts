@@ -21,7 +21,7 @@ export interface OpenNode extends AsyncDisposable {
   readonly errors: ReadonlyArray<string>
 }
 
-/** Its deadlines leave out the time in which the machine stands still: a short session or a quota does not run out under the test. */
+/** Starts a node whose clock stops while the event loop is busy, so that short sessions and quotas cannot outrun the test. */
 export const openNode = async (
   broker: Readonly<Record<string, string>> = {},
   logLevel: "error" | "info" = "error"

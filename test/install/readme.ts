@@ -1,10 +1,10 @@
 /**
- * The blocks of README.md as they stand, one after the other, in a folder and a home directory of their own.
+ * Runs the code blocks of README.md verbatim and in order, in a fresh folder and home directory.
  *
- * A block whose last line serves goes on in the background, as in the reader's first terminal, until another one serves. The one
- * that runs the project's tests is not run here: CI does, and this checks that it does.
+ * A block that ends by starting a broker keeps running in the background, as in the reader's first terminal, until another block starts
+ * one. The block that runs the project's tests is skipped, because CI runs the same commands. This file checks that it does.
  */
-import { match } from "node:assert"
+import { match, ok } from "node:assert"
 import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
@@ -14,6 +14,8 @@ import { setTimeout as pause } from "node:timers/promises"
 import { environment, REPOSITORY, run } from "./Ground.ts"
 
 const TESTS = "npm ci && npm test"
+/** The same commands in `.ci/run`: in the foreground, with nothing between them. */
+const CI_TESTS = /^npm ci( --no-audit| --no-fund)*\nnpm test$/m
 const PORT = 9092
 
 interface Block {
@@ -36,9 +38,9 @@ const accepts = (): Promise<boolean> =>
     socket.once("error", () => settle(false))
   })
 
-/** Runs them all in `cwd`, with `node` first in the path. The package stays installed there. Answers how many there were. */
+/** Runs all blocks in `cwd`, with `node` first in the path, and returns their count. The package stays installed there. */
 export async function runReadme(cwd: string, node: string): Promise<number> {
-  if (await accepts()) throw new Error(`Port ${PORT} is in use, and the README needs it: stop what listens there.`)
+  if (await accepts()) throw new Error(`Port ${PORT} is in use, and the README needs it: stop the program that listens on it.`)
   const home = join(cwd, "../home")
   const checkout = join(home, "chronik-effect")
   mkdirSync(home)
@@ -46,11 +48,15 @@ export async function runReadme(cwd: string, node: string): Promise<number> {
   const cache = (await run("npm", ["config", "get", "cache"], { cwd })).trim()
   const env = { ...environment(node), HOME: home, npm_config_cache: cache }
   const blocks = blocksOf(readFileSync(join(REPOSITORY, "README.md"), "utf8"))
+  ok(
+    blocks.some(({ text }) => text.trim() === TESTS),
+    `README.md must have a block that contains only "${TESTS}".`
+  )
   let broker: ChildProcess | undefined
   const stop = async () => {
     if (broker === undefined || broker.exitCode !== null || broker.signalCode !== null) return
     const ended = once(broker, "exit")
-    // Ctrl-C in a terminal goes to all that runs there.
+    // Ctrl-C in a terminal signals the whole process group.
     process.kill(-broker.pid!, "SIGINT")
     await ended
     while (await accepts()) await pause(50)
@@ -58,7 +64,7 @@ export async function runReadme(cwd: string, node: string): Promise<number> {
   try {
     for (const { language, text } of blocks) {
       if (text.trim() === TESTS) {
-        match(readFileSync(join(REPOSITORY, ".ci/run"), "utf8"), /^npm ci[^\n]*\nnpm test$/m)
+        match(readFileSync(join(REPOSITORY, ".ci/run"), "utf8"), CI_TESTS)
       } else if (language === "js") {
         writeFileSync(join(cwd, "readme.mjs"), text)
         await run("node", ["readme.mjs"], { cwd, node })
@@ -78,7 +84,7 @@ export async function runReadme(cwd: string, node: string): Promise<number> {
           while (child.exitCode === null && !(await accepts())) await pause(50)
         } else await ended
         if (child.exitCode !== (serves ? null : 0))
-          throw new Error(`README.md: this ended with ${child.exitCode}:\n${text}`)
+          throw new Error(`README.md: this block exited with ${child.exitCode}:\n${text}`)
       }
     }
     return blocks.length

@@ -1,8 +1,7 @@
 /**
- * A broker as its users run it: the command line in a process of its own, on a data directory that outlives it.
+ * A broker as users run it: the command line in its own process, on a data directory that outlives the process.
  *
- * Ready means: the port has answered a question of the Kafka protocol. Every wait is for an event of the process or of a
- * socket, with a deadline that fails the caller.
+ * The broker is ready once it has responded to a Kafka request.
  */
 import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
@@ -22,17 +21,17 @@ export const temporaryDirectory = (): string => mkdtempSync(join(tmpdir(), "chro
 export class BrokerProcess {
   readonly port: number
   readonly dataDir: string
-  /** Milliseconds from the spawn to the first accepted connection of the last start. */
+  /** Milliseconds from the last spawn to the first response. */
   readyMs = Number.NaN
   output = ""
-  /** How long a start may take on a machine that others use as well. */
+  /** The timeout for a start. It only catches hangs. */
   readyMsMax = READY_MS_MAX
   #child: ChildProcess | undefined
   readonly #args: ReadonlyArray<string>
   readonly #entry: string
   readonly #named: boolean
 
-  /** `named` false: `args` say where it listens. */
+  /** If `named` is false, `args` must configure the listeners. */
   constructor(port: number, dataDir: string, args: ReadonlyArray<string> = [], entry = LAUNCHER, named = true) {
     this.port = port
     this.dataDir = dataDir
@@ -68,14 +67,14 @@ export class BrokerProcess {
       this.output += text
     })
     const exited = once(child, "exit").then(([code]) => {
-      throw new Error(`the broker ended with ${code} before it was ready:\n${this.output}`)
+      throw new Error(`the broker exited with ${code} before it was ready:\n${this.output}`)
     })
     exited.catch(() => {})
     await Promise.race([this.#answers(performance.now() + this.readyMsMax), exited])
     this.readyMs = performance.now() - started
   }
 
-  /** Its exit code, once it ends by itself. */
+  /** The exit code, once the process exits on its own. */
   get ended(): Promise<number | null> {
     const child = this.#child
     if (child === undefined) throw new Error("the broker is not running")
@@ -84,7 +83,7 @@ export class BrokerProcess {
       : Promise.resolve(child.exitCode)
   }
 
-  /** Ends the process with a signal and waits until it is gone. Resolves with its exit code, null after a kill. */
+  /** Sends a signal and waits for the exit. Returns the exit code, or null after a kill. */
   async end(signal: NodeJS.Signals = "SIGKILL"): Promise<number | null> {
     const child = this.#child
     this.#child = undefined
@@ -102,14 +101,14 @@ export class BrokerProcess {
 
   async #answers(deadline: number): Promise<void> {
     while (!(await answers(this.port))) {
-      if (performance.now() > deadline) throw new Error(`no answer within ${this.readyMsMax} ms:\n${this.output}`)
-      // A refused connection comes back at once; a short pause leaves the core to the one who starts.
+      if (performance.now() > deadline) throw new Error(`no response within ${this.readyMsMax} ms:\n${this.output}`)
+      // A refused connection fails immediately. The pause leaves the core to the starting broker.
       await new Promise((next) => setTimeout(next, 2))
     }
   }
 }
 
-/** ApiVersions v0: the smallest question that only a Kafka server answers. */
+/** ApiVersions v0: the smallest request that only a Kafka server responds to. */
 const QUESTION = Buffer.from([0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff])
 
 const answers = (port: number): Promise<boolean> =>

@@ -1,13 +1,13 @@
 /**
- * The broker that the tests of clients speak to: one in the test's own process, or those that run already at the addresses of
- * CHRONIK_TEST_BOOTSTRAP, by which `npm run conformance` gives them a cluster.
+ * The broker for the client tests. It runs in the test's process, unless CHRONIK_TEST_BOOTSTRAP names running brokers, which is how
+ * `npm run conformance` supplies a cluster.
  */
 import { type BrokerOptions, startBroker } from "../../packages/cli/src/testing.ts"
 
 export interface ClientBroker {
-  /** `host:port`, one a node. */
+  /** One `host:port` per node. */
   readonly brokers: ReadonlyArray<string>
-  /** The same with commas between them, as some clients take it. */
+  /** The same addresses, separated by commas. */
   readonly bootstrap: string
   readonly close: () => Promise<void>
 }

@@ -1,7 +1,7 @@
 /**
- * A cluster of real processes for a test: `cluster dev` behind a pipe, as a user has it in a terminal.
+ * A cluster of real processes for a test: `cluster dev`, with pipes in place of a terminal.
  *
- * Every wait is for an event of a process or for an answer that fits. The nodes end with the test's process, however it ends.
+ * Every wait is for a process event or a matching response. The nodes exit with the test's process, even if it is killed.
  */
 import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
@@ -11,13 +11,13 @@ import { join } from "node:path"
 import { LAUNCHER } from "./Launcher.ts"
 import { takePort } from "./Ports.ts"
 
-/** Where systems take no ports for outgoing connections, which would be in the way of a node that comes back. */
+/** Below the ephemeral port range, so that no outgoing connection takes the port of a node that restarts. */
 const PORTS = { first: 20_000, last: 28_000 }
-/** From a node's port to those for its peers and for operators. */
+/** Offsets from a node's Kafka port to its Kafka, peer and admin ports. */
 const DISTANCES = [0, 1_000, 2_000]
 const ENV = { ...process.env, NO_COLOR: "1" }
 
-/** For what needs a cluster, on a machine that has other things to do. */
+/** The timeout for tests that need a cluster. It only catches hangs. */
 export const PATIENCE_MS = 240_000
 
 export interface Ended {
@@ -32,7 +32,7 @@ export interface Status {
   readonly nodes: ReadonlyArray<{ readonly node: number; readonly alive: boolean }>
   readonly moves: ReadonlyArray<unknown>
   readonly leaderless: ReadonlyArray<unknown>
-  /** Partitions that a replica lacks something of. */
+  /** Partitions with a lagging replica. */
   readonly behind: ReadonlyArray<unknown>
 }
 
@@ -50,7 +50,7 @@ export interface DevClusterWishes {
   readonly config?: Readonly<Record<string, string>>
 }
 
-/** Any command, on the cluster that is found there. */
+/** Runs a command against the cluster at `bootstrap`. */
 export const commandLine = async (bootstrap: string, args: ReadonlyArray<string>): Promise<Ended> => {
   const child = spawn(process.execPath, [LAUNCHER, ...args], { env: { ...ENV, CHRONIK_BOOTSTRAP_SERVER: bootstrap } })
   let stdout = ""
@@ -87,7 +87,7 @@ export class DevCluster {
     }
   }
 
-  /** Nodes that serve; three of them unless told otherwise. */
+  /** Starts the nodes, three by default, and waits until they serve. */
   static async start({ nodes = 3, config = {} }: DevClusterWishes = {}): Promise<DevCluster> {
     const cluster = new DevCluster(await freeRange(nodes), nodes, config)
     const ended = once(cluster.terminal, "close").then(() => Promise.reject(new Error(cluster.shown)))
@@ -102,7 +102,7 @@ export class DevCluster {
     return Array.from({ length: this.nodes }, (_, i) => `127.0.0.1:${this.port + i}`).join(",")
   }
 
-  /** Any command, on this cluster. */
+  /** Runs a command against this cluster. */
   run(...args: ReadonlyArray<string>): Promise<Ended> {
     return commandLine(this.bootstrap, args)
   }
@@ -111,7 +111,7 @@ export class DevCluster {
     return this.run("cluster", "dev", action, String(node), "--data-dir", this.directory)
   }
 
-  /** Asks until the answer fits. */
+  /** Polls the status until it matches. */
   async statusWhere(fits: (status: Status) => boolean): Promise<Status> {
     while (true) {
       const { stdout } = await this.run("cluster", "status", "--json")

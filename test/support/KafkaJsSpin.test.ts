@@ -4,7 +4,7 @@ import { kafkaJsSpinGuard } from "./KafkaJsSpin.ts"
 
 const Runner = createRequire(import.meta.url)("kafkajs/src/consumer/runner.js")
 
-it("a consumer of kafkajs that is stopped while its brokers change comes to an end", async () => {
+it("a kafkajs consumer that is stopped while its brokers change does stop", async () => {
   const guard = kafkaJsSpinGuard()
   let nodes = ["1", "2"]
   const said = new Set<string>()

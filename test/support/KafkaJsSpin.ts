@@ -1,15 +1,15 @@
 /**
- * A consumer of kafkajs 2.2.4 that is stopped just after the list of brokers has changed makes new fetchers, which nobody stops. They
- * loop over promises that are settled, so no timer or socket of the process has a turn again. The only code of ours that still runs is
- * the logger, at the level DEBUG: an error from there ends them.
+ * Works around a kafkajs 2.2.4 bug: a consumer that is stopped just after the broker list has changed starts new fetchers and never
+ * stops them. They loop over settled promises, which starves every timer and socket of the process. The only code of ours that still
+ * runs is the logger, at level DEBUG, and an error thrown there stops them.
  */
 const SPINNING = "consumer not running, exiting"
 const TIMES_MAX = 1_000
 
-/** One for each consumer, to be called with every message that it logs. */
+/** Creates a guard for one consumer. Call it with every message that the consumer logs. */
 export const kafkaJsSpinGuard = (): ((message: string) => void) => {
   let times = 0
   return (message) => {
-    if (message === SPINNING && ++times === TIMES_MAX) throw new Error("The fetchers of a stopped consumer went on.")
+    if (message === SPINNING && ++times === TIMES_MAX) throw new Error("The fetchers of a stopped consumer kept running.")
   }
 }

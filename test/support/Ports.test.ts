@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from "node:net"
 import { expect, it } from "vitest"
 import { freePort, isFree, takePort } from "./Ports.ts"
 
-it("a port on which something listens is passed over", async () => {
+it("a port that is in use is skipped", async () => {
   await using server = createServer().listen(0, "127.0.0.1")
   await once(server, "listening")
   const { port } = server.address() as AddressInfo

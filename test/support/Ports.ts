@@ -1,17 +1,17 @@
 /**
- * Ports for brokers that a test starts, ends and starts again on the same one.
+ * Ports for brokers that a test stops and restarts on the same port.
  *
- * They lie below those that systems take for outgoing connections: one of these may be in the way of a broker that comes back.
+ * The ports are below the ephemeral range, so that no outgoing connection takes the port of a broker that restarts.
  *
- * Files of tests run side by side, and a port looks free to all of them until its broker listens, and whenever that is down. So the
- * process that takes a port holds the UDP port of the same number until it ends, which is in no broker's way.
+ * Test files run in parallel, and a port looks free to all of them while its broker is down. So the process that takes a port holds
+ * the UDP port of the same number until it exits, which does not affect the broker.
  */
 import { createSocket } from "node:dgram"
 import { type EventEmitter, once } from "node:events"
 import { createServer } from "node:net"
 
 const RANGE = { first: 10_000, last: 20_000 }
-/** Processes begin to look at different places. */
+/** Spreads the ports at which processes start to search. */
 const STRIDE = 97
 
 const listens = (socket: EventEmitter): Promise<boolean> =>
@@ -27,7 +27,7 @@ export const isFree = async (port: number): Promise<boolean> => {
   return free
 }
 
-/** True: nothing listens there, and no test is given the port again while this process lives. */
+/** Returns whether the port is free. If so, no other test gets it while this process runs. */
 export const takePort = async (port: number): Promise<boolean> => {
   const claim = createSocket("udp4").bind(port, "127.0.0.1").unref()
   const taken = (await listens(claim)) && (await isFree(port))
