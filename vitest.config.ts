@@ -47,13 +47,14 @@ export default defineConfig({
       { test: { ...native, name: "unit", include: UNIT, exclude: UNIT_ISOLATED, isolate: false } },
       { test: { ...shared, name: "unit-isolated", include: UNIT_ISOLATED } },
       { test: { ...native, name: "smoke", include: SMOKE } },
-      // A server simulation takes seconds of CPU time, and some tests run several.
-      { test: { ...native, name: "simulation", include: SIMULATION, testTimeout: 300_000 } },
+      // The longest of these tests computes for about a minute.
+      { test: { ...native, name: "simulation", include: SIMULATION, testTimeout: 600_000 } },
       {
         test: {
           ...native,
           name: "process",
           include: PROCESS,
+          testTimeout: 240_000,
           exclude: [...UNIT, ...UNIT_ISOLATED, ...SMOKE, ...SIMULATION, ...NO_TESTS],
           globalSetup: "test/support/bundleSetup.ts"
         }

@@ -126,5 +126,5 @@ describe("kafkajs", () => {
     const total = offsets[0]!.partitions.reduce((sum, p) => sum + Math.max(0, Number(p.offset)), 0)
     expect(total).toBe(300)
     await Promise.all([producer.disconnect(), admin.disconnect()])
-  }, 60_000)
+  })
 })

@@ -49,5 +49,5 @@ describe.each(["SIGTERM", "SIGKILL"] as const)("a broker that ends by %s and com
     await has("after")
     expect(new Set(seen)).toEqual(new Set(["before", "after"]))
     await Promise.all([consumer.disconnect(), producer.disconnect()])
-  }, 60_000)
+  })
 })

@@ -18,5 +18,5 @@ describe("a crash at the boundaries of the disk while a log is compacted", () =>
       expect(report.failures).toEqual([])
       expect(report.runs).toBeGreaterThanOrEqual(POINTS - 1)
     }
-  }, 240_000)
+  })
 })

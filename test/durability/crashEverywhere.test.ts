@@ -19,5 +19,5 @@ describe("a crash at the boundaries of the disk", () => {
       expect(report.failures).toEqual([])
       expect(report.runs).toBeGreaterThanOrEqual(POINTS - 1)
     }
-  }, 240_000)
+  })
 })

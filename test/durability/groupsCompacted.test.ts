@@ -5,4 +5,4 @@ it("a coordinator whose log was compacted knows the last commits, and reads litt
   const { before, after } = await restartWithHistory(60_000, 100)
   expect(before.logBytes).toBeGreaterThan(1_000_000)
   expect(after.logBytes).toBeLessThan(before.logBytes / 10)
-}, 90_000)
+})

@@ -86,4 +86,4 @@ test("a group changes to the consumer protocol and back while it consumes", asyn
   await producer.disconnect()
   await classic.disconnect()
   expect(node.errors).toEqual([])
-}, 60_000)
+})

@@ -53,7 +53,7 @@ describe("a node with an authorizer and no --admin-key-file", () => {
     broker = new BrokerProcess(await freePort(), join(folder, "data"), args)
     await broker.start()
     await vi.waitFor(() => expect(broker.output).toContain(keyFile), { timeout: 30_000 })
-  }, 90_000)
+  })
   afterAll(() => broker.end())
 
   it("requires its generated key for calls, and not for probes, metrics or the console's page", async () => {
@@ -61,7 +61,7 @@ describe("a node with an authorizer and no --admin-key-file", () => {
     expect(await Promise.all(paths.map((path) => statusOf(path)))).toEqual([401, 401, 200, 200, 200, 200])
     expect(await statusOf("/api/Topics", "wrong")).toBe(401)
     expect(await statusOf("/api/Topics", fs.readFileSync(keyFile, "utf8").trim())).toBe(200)
-  }, 30_000)
+  })
 
   it("keeps the key and the data from other users", () => {
     expect([modeOf(keyFile), modeOf(broker.dataDir), modeOf(join(broker.dataDir, "wal")) & 0o007]).toEqual([

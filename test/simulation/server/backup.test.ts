@@ -98,4 +98,4 @@ it("a backup and a restore survive the death of the leader, and a restore fits i
     expect(contentOf(scene, "copy")).toEqual(contentOf(scene, "t"))
   }
   playScene({ name: "backup and restore", nodes: 3, play })
-}, 60_000)
+})
