@@ -1,48 +1,90 @@
-/**
- * Documents that name files: what they name exists.
- */
-import { existsSync, readFileSync } from "node:fs"
-import { resolve } from "node:path"
+/** Every link, path and command in the documentation works. */
+import { readdirSync } from "node:fs"
+import { join } from "node:path"
 import { describe, expect, it } from "vitest"
+import {
+  brokenCommands,
+  brokenLinks,
+  linksOf,
+  missingPaths,
+  REPOSITORY,
+  read,
+  staleExamples,
+  unknownFlags
+} from "./Documents.ts"
+import { listFiles } from "./Source.ts"
 
-const root = resolve(import.meta.dirname, "../..")
+const markdownIn = (folder: string, recursive: boolean) =>
+  readdirSync(join(REPOSITORY, folder), { recursive, encoding: "utf8" })
+    .filter((name) => name.endsWith(".md"))
+    .map((name) => join(folder, name))
 
-/** Paths in backticks that begin at the root of the repository, or with the short form `core/…` and `server/…` folders. */
-const pathsIn = (text: string): ReadonlyArray<string> =>
-  [...text.matchAll(/`((?:packages|test|docs|\.ci)\/[\w./-]+)`/g)].map((match) => match[1]!)
+const PAGES = [...markdownIn(".", false), ...markdownIn("docs", true)]
+/** The pages for contributors, and the one on benchmarks, also name the flags of development scripts. */
+const USER_PAGES = PAGES.filter((page) => !/internals|CONTRIBUTING|performance/.test(page))
 
-const missing = (text: string): ReadonlyArray<string> =>
-  pathsIn(text).filter((path) => !existsSync(resolve(root, path)))
+describe("the documentation", () => {
+  it.each(PAGES)("%s has no broken link, path, command or example", (page) => {
+    const text = read(page)
+    expect({
+      links: brokenLinks(page, text),
+      paths: missingPaths(text),
+      commands: brokenCommands(text),
+      flags: USER_PAGES.includes(page) ? unknownFlags(text) : [],
+      examples: staleExamples(text)
+    }).toEqual({ links: [], paths: [], commands: [], flags: [], examples: [] })
+  })
 
-describe("documents", () => {
-  it.each([
-    ...["ARCHITECTURE.md", "README.md", "CHANGELOG.md"],
-    ...[
-      "docs/admin.md",
-      "docs/using.md",
-      "docs/switching.md",
-      "docs/operations.md",
-      "docs/requirements.md",
-      "docs/performance.md",
-      "docs/replication.md",
-      "docs/simulation.md",
-      "docs/limits.md"
-    ]
-  ])("%s names files that exist", (document) => {
-    expect(missing(readFileSync(resolve(root, document), "utf8"))).toEqual([])
+  it("links to every page from the README or CONTRIBUTING.md", () => {
+    const linked = ["README.md", "CONTRIBUTING.md"].flatMap((page) => linksOf(page, read(page)))
+    expect(PAGES.filter((page) => page !== "README.md" && !linked.includes(page))).toEqual([])
+  })
+
+  it("shows every example program of the admin client", () => {
+    const folder = "test/install/projects/admin"
+    const programs = readdirSync(join(REPOSITORY, folder)).filter((name) => name.endsWith(".ts") && name !== "run.ts")
+    const text = PAGES.map(read).join("\n")
+    expect(programs.filter((name) => !text.includes(`<!-- file: ${folder}/${name} -->`))).toEqual([])
+  })
+
+  it("has every page that the code or the monitoring files point to", () => {
+    const files = [...listFiles("packages", "test"), "monitoring/alerts.yml", "monitoring/grafana.json", "Dockerfile"]
+    const broken = files.flatMap((file) =>
+      [...read(file).matchAll(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g)]
+        .flatMap(([target]) => brokenLinks("README.md", `[page](${target})`))
+        .map((target) => `${file}: ${target}`)
+    )
+    expect(broken).toEqual([])
+  })
+})
+
+describe("the checks", () => {
+  it("find a missing file and a missing heading", () => {
+    const text = "[a](nowhere.md) [b](../README.md#nowhere) [c](../README.md#chronik-effect) [d](https://example.com)"
+    expect(brokenLinks("test/page.md", text)).toEqual(["test/nowhere.md", "README.md#nowhere"])
+  })
+
+  it("find missing paths in full and short form", () => {
+    const missing = ["packages/core/src/nowhere.ts", "core/nowhere", "raft/Nowhere.ts", "Nowhere.ts"]
+    const present = ["test/tidy", "core/raft", "raft/Raft.ts", "01_Fetch.ts"]
+    expect(missingPaths([...missing, ...present].map((path) => `\`${path}\``).join(" "))).toEqual(missing)
   })
 
   it.each([
-    ["docs/using.md", 2],
-    ["docs/admin.md", 10]
-  ])("%s shows %i files as they are", (document, files) => {
-    const text = readFileSync(resolve(root, document), "utf8")
-    const shown = [...text.matchAll(/^`(test\/[^`]+)`:\n\n```\w+\n([\s\S]*?)^```$/gm)]
-    expect(shown).toHaveLength(files)
-    for (const [, path, code] of shown) expect(code).toBe(readFileSync(resolve(root, path!), "utf8"))
+    "`npm run nothing`",
+    "`topic destroy`",
+    "`serve --nothing`",
+    "```sh\nnpx chronik-effect topic create\n```",
+    "```sh\necho a | CHRONIK_X=1 npx chronik-effect produce t \\\n  --nothing\n```"
+  ])("find the broken command in %j", (text) => expect(brokenCommands(text)).toHaveLength(1))
+
+  it("accept pipes, redirections, comments and commands named without arguments", () => {
+    const text = "`topic create`\n```sh\necho 'a b' | npx chronik-effect produce t > out 2>&1 # --nothing\n```"
+    expect(brokenCommands(text)).toEqual([])
   })
 
-  it("sees a path that does not exist", () => {
-    expect(missing("see `packages/core/src/nowhere.ts` and `test/tidy`")).toEqual(["packages/core/src/nowhere.ts"])
+  it("find an unknown flag and an example that differs from its file", () => {
+    expect(unknownFlags("`--nothing` `--data-dir DIR`")).toEqual(["--nothing"])
+    expect(staleExamples("<!-- file: tsconfig.json -->\n```json\n{}\n```")).toEqual(["tsconfig.json"])
   })
 })

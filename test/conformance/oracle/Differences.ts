@@ -1,6 +1,6 @@
 /**
  * The differences from Apache Kafka that have a reason. `npm run oracle` fails on any other, and reports a rule that has
- * matched nothing; docs/oracle.md is made of this table.
+ * matched nothing; docs/internals/kafka-differences.md is made of this table.
  */
 import type { Difference, Value } from "./Compare.ts"
 import type { NotAsked, Rule } from "./Rule.ts"

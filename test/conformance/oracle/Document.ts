@@ -1,10 +1,10 @@
 /**
- * docs/oracle.md, made of the table of differences.
+ * docs/internals/kafka-differences.md, made of the table of differences.
  */
 import { resolve } from "node:path"
 import { notAsked, type Rule, rules } from "./Differences.ts"
 
-export const DOCUMENT_PATH = resolve(import.meta.dirname, "../../../docs/oracle.md")
+export const DOCUMENT_PATH = resolve(import.meta.dirname, "../../../docs/internals/kafka-differences.md")
 
 const HEAD = `# Differences from Apache Kafka
 

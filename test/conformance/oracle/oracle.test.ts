@@ -149,7 +149,7 @@ describe("the table of differences", () => {
     for (const rule of rules) expect([rule.what.length > 10, rule.reason.length > 20]).toEqual([true, true])
   })
 
-  it("is what docs/oracle.md says: otherwise run `npm run oracle -- --write-docs`", () => {
+  it("is what docs/internals/kafka-differences.md says: otherwise run `npm run oracle -- --write-docs`", () => {
     expect(readFileSync(DOCUMENT_PATH, "utf8")).toBe(renderDocument())
   })
 })

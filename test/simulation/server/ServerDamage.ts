@@ -117,7 +117,7 @@ export class ServerDamage {
       if (deletes) deleteFile(node, file.logPath)
       else flipBit(node, file.logPath, position, random.below(8))
     }
-    // Damage in the very last write before a crash cannot be told from a torn write (docs/replication.md).
+    // Damage in the very last write before a crash cannot be told from a torn write (docs/internals/replication.md).
     this.#afterFlush(node, partition, () => this.#afterFlush(node, partition, strike))
   }
 

@@ -1,4 +1,4 @@
-/** `npm run simulate:storage`: many seeds, or one with its history. `docs/simulation.md` has the options. */
+/** `npm run simulate:storage`: many seeds, or one with its history. `docs/internals/simulation.md` has the options. */
 import { parseArgs } from "node:util"
 import { parseSteps, showSteps, shrink, simulate, stepsOf } from "./StorageSimulation.ts"
 
