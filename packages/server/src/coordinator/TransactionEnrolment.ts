@@ -80,7 +80,7 @@ export class TransactionEnrolment extends Context.Service<
         knowsAbortable: boolean
       ): Effect.Effect<ReadonlyArray<Enrolled>> =>
         Effect.suspend(() => {
-          // Create the tokens before the request, so that a marker that arrives in the meantime invalidates them.
+          // Create the tokens first, so that a marker that arrives during the request invalidates them.
           const held = asked.map(({ topic, partition: number }) => {
             const partition = partitions.find(topic, number)
             return { partition, enrolment: partition?.transactions.enrolling(question) }
@@ -95,10 +95,7 @@ export class TransactionEnrolment extends Context.Service<
           )
         })
 
-      /**
-       * Waits for the previous transaction to end if its coordinator is local. Otherwise pauses briefly before the
-       * retry.
-       */
+      /** Waits for a local coordinator to end the previous transaction, or briefly for a remote one. */
       const endedOrPaused = (transactionalId: string) => {
         const ended = coordinator.ending(transactionalId) ?? Effect.sleep(ENDING_PAUSE_MS)
         return Effect.timeoutOption(ended, ENDING_PATIENCE_MS)
