@@ -53,6 +53,8 @@ export async function runReadme(cwd: string, node: string): Promise<number> {
     `README.md must have a block that contains only "${TESTS}".`
   )
   let broker: ChildProcess | undefined
+  // The README starts in the clone, and continues in the reader's project once it has installed the package.
+  let place = checkout
   const stop = async () => {
     if (broker === undefined || broker.exitCode !== null || broker.signalCode !== null) return
     const ended = once(broker, "exit")
@@ -71,7 +73,7 @@ export async function runReadme(cwd: string, node: string): Promise<number> {
       } else {
         const serves = / (serve|cluster dev)$/.test(text.trim())
         if (serves) await stop()
-        const place = text.startsWith("npm ci") ? checkout : cwd
+        if (text.startsWith("npm install")) place = cwd
         const child = spawn("bash", ["-ec", text], {
           cwd: place,
           env,
