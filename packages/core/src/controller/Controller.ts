@@ -263,7 +263,10 @@ export class Controller {
     const tracked = this.#operated(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
     if (target.length === 0 || new Set(target).size !== target.length) {
-      return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, "The replica list must contain at least one broker and no duplicates.")
+      return refused(
+        ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+        "The replica list must contain at least one broker and no duplicates."
+      )
     }
     const unknown = target.find((node) => !this.#work.image.brokers.has(node))
     if (unknown !== undefined) {
@@ -307,7 +310,8 @@ export class Controller {
   electUnclean(nowMs: number, topicId: string, partition: number): OperatorAnswer {
     const tracked = this.#operated(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
-    if (tracked.image.leader !== -1) return refused(ErrorCode.ELECTION_NOT_NEEDED, "The partition already has a leader.")
+    if (tracked.image.leader !== -1)
+      return refused(ErrorCode.ELECTION_NOT_NEEDED, "The partition already has a leader.")
     if (this.#elections.wantUnclean(tracked)) return STARTED
     return refused(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "All replicas of the partition are down.")
   }
@@ -418,7 +422,10 @@ const byId = (a: TopicImage, b: TopicImage): number => (a.topicId < b.topicId ? 
 
 const failedOf = (result: CommandResult | "lost"): ((tracked: Tracked) => boolean) => {
   if (result === "lost") return () => true
-  assert(result._tag === "PartitionsChanged", `a partition command must result in PartitionsChanged, but got ${result._tag}`)
+  assert(
+    result._tag === "PartitionsChanged",
+    `a partition command must result in PartitionsChanged, but got ${result._tag}`
+  )
   if (result.refused.length === 0) return () => false
   const refusedKeys = new Set(result.refused.map(([topicId, partition]) => `${topicId}/${partition}`))
   return (tracked) => refusedKeys.has(`${tracked.topicId}/${tracked.partition}`)

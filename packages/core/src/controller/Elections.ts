@@ -415,7 +415,10 @@ export class Elections {
       unclean || election.positions.size >= needed,
       "the replicas that promised must overlap every majority (rule 26)"
     )
-    assert(chosen.electable && election.epoch > tracked.image.leaderEpoch, "an election must choose an electable replica and raise the epoch")
+    assert(
+      chosen.electable && election.epoch > tracked.image.leaderEpoch,
+      "an election must choose an electable replica and raise the epoch"
+    )
     const { isr } = tracked.image
     const isrAfter = unclean ? [chosen.node] : isr.includes(chosen.node) ? null : [...isr, chosen.node]
     this.#proposeEnd(tracked, chosen, unclean, isrAfter)

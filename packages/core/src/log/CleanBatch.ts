@@ -187,7 +187,10 @@ const emptied = (bytes: Uint8Array, pos: number, rules: CleanRules): CleanedBatc
  * compaction produces them too.
  */
 export const fillerBatch = (baseOffset: number, endOffset: number, leaderEpoch: number): Uint8Array => {
-  assert(endOffset > baseOffset && endOffset - baseOffset <= 0x7fff_ffff, "a filler batch must cover from 1 to 2^31-1 offsets")
+  assert(
+    endOffset > baseOffset && endOffset - baseOffset <= 0x7fff_ffff,
+    "a filler batch must cover from 1 to 2^31-1 offsets"
+  )
   const batch = new Uint8Array(RecordBatch.HEADER_BYTES)
   RecordBatch.setBaseOffset(batch, 0, baseOffset)
   RecordBatch.setPartitionLeaderEpoch(batch, 0, leaderEpoch)

@@ -60,7 +60,8 @@ const PRODUCER_EPOCH = 51
 const BASE_SEQUENCE = 53
 
 export const TOO_MANY_PRODUCERS =
-  "This node has reached its memory limit for idempotent producers and cannot accept new ones. Reuse producers " + "instead of creating new ones, lower producer.id.expiration.ms, or give the node more memory."
+  "This node has reached its memory limit for idempotent producers and cannot accept new ones. Reuse producers " +
+  "instead of creating new ones, lower producer.id.expiration.ms, or give the node more memory."
 
 export const SEQUENCE_OF_ENDED_TRANSACTION =
   "The batch reuses a sequence number of a transaction that has ended. Abort the transaction and send its records again."

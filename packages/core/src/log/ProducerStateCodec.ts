@@ -51,7 +51,10 @@ export const decodeProducers = (bytes: Uint8Array, tableFor: (producerId: number
     const row = table.add(producerId, readInt16(bytes, pos + 8), readInt64(bytes, pos + 10))
     const [forgotten, batches] = [bytes[pos + 18] === 1, bytes[pos + 19]!]
     pos += PRODUCER_BYTES
-    assert(pos + batches * BATCH_BYTES <= bytes.length, "an encoded producer must contain as many batches as its count says")
+    assert(
+      pos + batches * BATCH_BYTES <= bytes.length,
+      "an encoded producer must contain as many batches as its count says"
+    )
     for (let i = 0; i < batches; i++, pos += BATCH_BYTES) {
       const baseOffset = readInt64(bytes, pos + 10)
       const lastOffsetDelta = readInt64(bytes, pos + 18) - baseOffset - 1

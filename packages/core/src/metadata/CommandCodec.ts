@@ -389,7 +389,8 @@ export class Row {
 
   #wrong(expected: string, found: unknown): never {
     throw new MetadataFormatError(
-      `The metadata log is corrupt: field ${this.#next - 1} of ${this.#what} should be ${expected} but is ` + `${typeof found}.`
+      `The metadata log is corrupt: field ${this.#next - 1} of ${this.#what} should be ${expected} but is ` +
+        `${typeof found}.`
     )
   }
 }

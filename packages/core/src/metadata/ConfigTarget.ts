@@ -148,7 +148,9 @@ const tooMany = (name: string, known: Named): Refusal | undefined =>
     ? undefined
     : {
         errorCode: ErrorCode.POLICY_VIOLATION,
-        message: `The limit of ${NAMED_RESOURCES_MAX} resources of this type with their own configs has been reached. ` + "Remove some first."
+        message:
+          `The limit of ${NAMED_RESOURCES_MAX} resources of this type with their own configs has been reached. ` +
+          "Remove some first."
       }
 
 // --- brokers

@@ -285,7 +285,8 @@ export const decideCreatePartitions = (
   if (topic.internal) {
     return refuse(
       ErrorCode.INVALID_PARTITIONS,
-      `Cannot add partitions to ${topic.name}. Groups and transactions are mapped to its ${from} partitions, ` + "so most of them would be lost if that number changed."
+      `Cannot add partitions to ${topic.name}. Groups and transactions are mapped to its ${from} partitions, ` +
+        "so most of them would be lost if that number changed."
     )
   }
   if (count === from) return refuse(ErrorCode.INVALID_PARTITIONS, `Topic already has ${from} partition(s).`)

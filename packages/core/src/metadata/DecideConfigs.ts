@@ -60,7 +60,10 @@ const standingAsked = ({ resourceType, resourceName, changes }: ConfigsRequest):
 const decideStanding = (image: MetadataImage, node: number, wanted: string): Decision<AlterConfigs> => {
   const standing = STANDINGS.find((known) => known === wanted)
   if (standing === undefined || standing === "gone") {
-    return refuse(ErrorCode.INVALID_REQUEST, `A node's membership must be member, voter, observer or leaving, but is ${wanted}.`)
+    return refuse(
+      ErrorCode.INVALID_REQUEST,
+      `A node's membership must be member, voter, observer or leaving, but is ${wanted}.`
+    )
   }
   if (standing === "leaving") {
     if (!image.brokers.has(node)) {

@@ -76,7 +76,10 @@ export const decideReset = (
   // reset.
   const old = nodesWithout(image, { _tag: "ResetPartition" }).filter((node) => !isRemoved(image, node))
   if (old.length > 0) {
-    return refuse(ErrorCode.UNSUPPORTED_VERSION, `These nodes do not support resetting a partition and must be upgraded first: ${old}.`)
+    return refuse(
+      ErrorCode.UNSUPPORTED_VERSION,
+      `These nodes do not support resetting a partition and must be upgraded first: ${old}.`
+    )
   }
   const usable = image
     .liveBrokers()

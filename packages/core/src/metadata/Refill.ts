@@ -36,7 +36,10 @@ export const planRefill = (
   const sources = new Set<number>()
   const refuse = (reason: string, isFinal: boolean) => ({ obstacle: { reason, isFinal }, streams: [], sources: [] })
   if (brokers.get(node)?.directoryId !== directoryId) {
-    return refuse(`This directory is not the one that node ${node} registered with the cluster. Check --data-dir.`, true)
+    return refuse(
+      `This directory is not the one that node ${node} registered with the cluster. Check --data-dir.`,
+      true
+    )
   }
   let reason = isLive(brokers, { node, directoryId })
     ? `The controller still considers node ${node} to be running. Stop any other process with this node ID.`

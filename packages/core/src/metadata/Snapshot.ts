@@ -129,7 +129,8 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
   const version = row.number()
   if (!Number.isInteger(version) || version < 1 || version > VERSION) {
     throw new MetadataFormatError(
-      `The metadata snapshot has version ${version}, but this version of chronik-effect reads only versions up ` + `to ${VERSION}. Run a newer version.`
+      `The metadata snapshot has version ${version}, but this version of chronik-effect reads only versions up ` +
+        `to ${VERSION}. Run a newer version.`
     )
   }
   const empty = emptyImage(row.string())

@@ -197,16 +197,29 @@ export const misfit = (
   meant: number | undefined
 ): string | undefined => {
   if (peer.version !== self.version) {
-    return `Node ${peer.node} uses version ${peer.version} of the peer protocol, but node ${self.node} uses version ` + `${self.version}. Run compatible releases on all nodes.`
+    return (
+      `Node ${peer.node} uses version ${peer.version} of the peer protocol, but node ${self.node} uses version ` +
+      `${self.version}. Run compatible releases on all nodes.`
+    )
   }
   if (meant !== undefined && meant !== self.node) {
-    return `Node ${peer.node} tried to reach node ${meant} but reached node ${self.node}. Correct the address in its ` + `--peer ${meant}@host:port.`
+    return (
+      `Node ${peer.node} tried to reach node ${meant} but reached node ${self.node}. Correct the address in its ` +
+      `--peer ${meant}@host:port.`
+    )
   }
   if (peer.node === self.node) {
-    return `Two nodes have the id ${self.node} (directories ${self.directoryId} and ${peer.directoryId}). Give each ` + "node its own --node-id."
+    return (
+      `Two nodes have the id ${self.node} (directories ${self.directoryId} and ${peer.directoryId}). Give each ` +
+      "node its own --node-id."
+    )
   }
   if (peer.clusterId !== null && self.clusterId !== null && peer.clusterId !== self.clusterId) {
-    return `Node ${peer.node} belongs to cluster ${peer.clusterId} and node ${self.node} to cluster ` + `${self.clusterId}. Correct the --peer addresses, or give the joining node an empty data directory. If ` + "set, --cluster-id (CLUSTER_ID) must be the same on all nodes."
+    return (
+      `Node ${peer.node} belongs to cluster ${peer.clusterId} and node ${self.node} to cluster ` +
+      `${self.clusterId}. Correct the --peer addresses, or give the joining node an empty data directory. If ` +
+      "set, --cluster-id (CLUSTER_ID) must be the same on all nodes."
+    )
   }
   return undefined
 }

@@ -395,7 +395,10 @@ export class Raft {
    */
   announced(index: number): void {
     const { leadership } = this.#p
-    assert(leadership !== undefined && index <= this.persistedIndex, "only a leader may announce an entry, and only once it is locally durable")
+    assert(
+      leadership !== undefined && index <= this.persistedIndex,
+      "only a leader may announce an entry, and only once it is locally durable"
+    )
     leadership.announcedIndex = index
   }
 

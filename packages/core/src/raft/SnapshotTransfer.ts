@@ -79,7 +79,10 @@ function sendChunk(
 ): void {
   const offset = transfer.nextOffset
   assert(bytes.length > 0 || transfer.totalBytes === 0, "a snapshot source must not return an empty chunk")
-  assert(offset + bytes.length <= transfer.totalBytes, "a snapshot source must not return bytes beyond the snapshot's end")
+  assert(
+    offset + bytes.length <= transfer.totalBytes,
+    "a snapshot source must not return bytes beyond the snapshot's end"
+  )
   transfer.nextOffset = offset + bytes.length
   transfer.complete = transfer.nextOffset === transfer.totalBytes
   p.send({

@@ -114,7 +114,10 @@ export class Follower<D> {
     )
     const grows = agreement.contradicted || comparePoints(agreed, log.end) === 0
     if (!grows) {
-      assert(comparePoints(agreed, frame.end) === 0, "an append request that changes nothing must be entirely in the log")
+      assert(
+        comparePoints(agreed, frame.end) === 0,
+        "an append request that changes nothing must be entirely in the log"
+      )
       return
     }
     if (agreement.contradicted) this.#cut(agreed, frame, comparePoints(agreed, log.start) < 0)
@@ -124,10 +127,7 @@ export class Follower<D> {
     } else {
       this.#appendInOrder(markers, batches, frame.end.offset)
     }
-    assert(
-      comparePoints(log.end, frame.end) === 0,
-      "after an append, the log must end where the request ends"
-    )
+    assert(comparePoints(log.end, frame.end) === 0, "after an append, the log must end where the request ends")
   }
 
   /**
@@ -189,7 +189,10 @@ export class Follower<D> {
   #acknowledge(partly: boolean): void {
     const { log } = this.#seat
     const { writes } = log
-    assert(this.#verified !== undefined && this.#owed !== undefined, "an acknowledgement must follow an accepted request")
+    assert(
+      this.#verified !== undefined && this.#owed !== undefined,
+      "an acknowledgement must follow an accepted request"
+    )
     if (writes.durableSequence < this.#answersAfter) return
     const verified = minPoint(this.#verified, writes.durablePosition)
     const whole = comparePoints(verified, this.#owed) >= 0

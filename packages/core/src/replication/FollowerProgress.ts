@@ -116,7 +116,10 @@ export class FollowerProgress {
   sent(nowMs: number, end: Point, bytes: number, log: Watermarks, options: ReplicaOptions): void {
     assert(comparePoints(end, this.next) >= 0, "an append request must not end before it starts")
     assert(this.inflight.length < options.inflightFramesMax, "the number of in-flight requests must be bounded")
-    assert(this.mode === "replicate" || this.inflight.length === 0, "only one probe may be in flight at a time (rule 8)")
+    assert(
+      this.mode === "replicate" || this.inflight.length === 0,
+      "only one probe may be in flight at a time (rule 8)"
+    )
     this.#sentAtMs = nowMs
     if (this.inflight.length === 0) this.retryAtMs = nowMs + options.retryMs * 2 ** this.#unanswered
     const highWatermark = Math.min(log.highWatermark, end.offset)

@@ -505,7 +505,10 @@ export class Leader<D> {
       })
     this.#counted = counted.map((replica) => {
       const follower = this.#followerOf(replica)
-      assert(sameReplica(replica, self) || follower?.counted === true, "every counted replica must have a progress entry")
+      assert(
+        sameReplica(replica, self) || follower?.counted === true,
+        "every counted replica must have a progress entry"
+      )
       return follower
     })
     this.#offsets.length = counted.length

@@ -41,7 +41,10 @@ export class ReplicaLog<D> {
   constructor(recovered: RecoveredReplica, noteOffsets: number, sink: WriteSink<D>) {
     this.markers = new Markers(recovered.markers)
     this.watermarks = new Watermarks(recovered.logStartOffset, recovered.highWatermark, recovered.logEndOffset)
-    assert(this.markers.first.offset <= recovered.logStartOffset, "the first epoch must start at or before the log start")
+    assert(
+      this.markers.first.offset <= recovered.logStartOffset,
+      "the first epoch must start at or before the log start"
+    )
     this.#sink = sink
     this.#noteOffsets = noteOffsets
     // A log without a stored promise, such as files from another tool, has implicitly promised its latest epoch.

@@ -69,9 +69,18 @@ export const alignUp = (address: number) => Math.ceil(address / BLOCK_ALIGNMENT)
 
 export function assertGeometry(geometry: Geometry): void {
   const { chunkBytes, segmentChunks } = geometry
-  assert(chunkBytes >= 8192 && 2 ** Math.log2(chunkBytes) === chunkBytes, "the WAL chunk size must be a power of two >= 8 KiB")
-  assert(Number.isInteger(Math.log2(chunkBytes)) && chunkBytes <= 2 ** 30, "the WAL chunk size must be a power of two <= 1 GiB")
-  assert(Number.isInteger(segmentChunks) && segmentChunks >= 1 && segmentChunks <= 255, "a WAL segment must have 1 to 255 chunks")
+  assert(
+    chunkBytes >= 8192 && 2 ** Math.log2(chunkBytes) === chunkBytes,
+    "the WAL chunk size must be a power of two >= 8 KiB"
+  )
+  assert(
+    Number.isInteger(Math.log2(chunkBytes)) && chunkBytes <= 2 ** 30,
+    "the WAL chunk size must be a power of two <= 1 GiB"
+  )
+  assert(
+    Number.isInteger(segmentChunks) && segmentChunks >= 1 && segmentChunks <= 255,
+    "a WAL segment must have 1 to 255 chunks"
+  )
 }
 
 export interface BlockHeader {

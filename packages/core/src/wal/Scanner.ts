@@ -333,7 +333,8 @@ class LogScan {
     const reason =
       verdict === "version"
         ? `A block has format version ${header.version}, but this program supports only version ${VERSION}.`
-        : `A block was written with ${header.segmentChunks} chunks of 2^${header.chunkLog2} bytes per segment, ` + `but this node is configured for ${this.#chunks} chunks of ${this.#chunkBytes} bytes.`
+        : `A block was written with ${header.segmentChunks} chunks of 2^${header.chunkLog2} bytes per segment, ` +
+          `but this node is configured for ${this.#chunks} chunks of ${this.#chunkBytes} bytes.`
     return { ...this.#damaged(address, reason), isForeign: true }
   }
 
@@ -382,7 +383,8 @@ class LogScan {
     if (header.durableSequence < this.#missing) return
     this.#damage = this.#damaged(
       this.#end,
-      `Block ${this.#missing} cannot be read, but the later block ${header.sequence} shows that it was on ` + "disk. Truncating the log here would lose acknowledged data."
+      `Block ${this.#missing} cannot be read, but the later block ${header.sequence} shows that it was on ` +
+        "disk. Truncating the log here would lose acknowledged data."
     )
   }
 }

@@ -53,7 +53,7 @@ describe("OffsetMap", () => {
   it("asserts that offsets rise", () => {
     const map = new OffsetMap(4_096, 0, 10, 1)
     map.put(key("a"), 0, 1, 5)
-    expect(() => map.put(key("a"), 0, 1, 4)).toThrow("rise")
+    expect(() => map.put(key("a"), 0, 1, 4)).toThrow("must increase")
   })
 
   it("has room for ten million keys in the default memory: a further pass would read the whole log again", () => {

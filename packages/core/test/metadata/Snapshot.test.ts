@@ -201,7 +201,7 @@ describe("command bytes", () => {
 
   it("of a newer version or an unknown tag are refused with a sentence", () => {
     expect(() => decodeCommand(pack([4, 2, null]))).toThrow(/version 2 of metadata command 4.*Run a newer version/)
-    expect(() => decodeCommand(pack([99, 1, null]))).toThrow(/the command 99/)
+    expect(() => decodeCommand(pack([99, 1, null]))).toThrow(/contains command 99/)
     expect(() => decodeCommand(pack([7, 1, null, []]))).toThrow(/version 1 of metadata command 7.*no longer supported/)
   })
 

@@ -58,7 +58,7 @@ describe("a frame", () => {
     for (const length of [0, 12, 60, whole.data.length - 1]) {
       expect(frameProblem(frame({ ...whole, data: whole.data.subarray(0, length) }))).toContain("is incomplete")
     }
-    expect(frameProblem(frame({ ...whole, endOffset: 8 }))).toContain("from 5 to 7")
+    expect(frameProblem(frame({ ...whole, endOffset: 8 }))).toContain("offsets 5 to 7")
     expect(frameProblem(frame(batchAt(5, 4)))).toContain("epoch 4")
   })
 })

@@ -104,7 +104,7 @@ describe("invariants", () => {
     const log = logOf(1, 1, 2)
     log.commitTo(2)
     expect(() => log.truncateFrom(2)).toThrow("committed")
-    expect(() => log.commitTo(1)).toThrow("never fall")
+    expect(() => log.commitTo(1)).toThrow("commit index must not decrease")
     expect(() => log.commitTo(4)).toThrow("end of the log")
     expect(() => log.append(entry(5, 2))).toThrow("follow")
     expect(() => log.append(entry(4, 1))).toThrow("terms must not decrease")

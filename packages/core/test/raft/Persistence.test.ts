@@ -88,7 +88,7 @@ describe("what is durable of the log as it stands", () => {
 
   test("a write that was not handed out cannot be durable", () => {
     const { persistence } = begin()
-    expect(() => persistence.advance(1)).toThrow("handed out")
+    expect(() => persistence.advance(1)).toThrow("must be issued")
   })
 })
 
@@ -116,6 +116,6 @@ describe("votes", () => {
     expect(() => persistence.setHardState({ term: 1, vote: null })).toThrow("within a term")
     persistence.setHardState({ term: 2, vote: null })
     expect(persistence.heldCount).toBe(0)
-    expect(() => persistence.setHardState({ term: 1, vote: null })).toThrow("never fall")
+    expect(() => persistence.setHardState({ term: 1, vote: null })).toThrow("term must not decrease")
   })
 })

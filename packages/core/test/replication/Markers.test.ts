@@ -12,7 +12,7 @@ describe("Markers", () => {
     expect(markers.between(6, 100)).toEqual([])
     expect(markers.after(3)).toEqual(marker(6, 9))
     expect(() => markers.append(marker(6, 10))).toThrow("newer epoch")
-    expect(() => new Markers([])).toThrow("in force at its start")
+    expect(() => new Markers([])).toThrow("record for its log start")
   })
 
   it("lets a log be cut below its high watermark only across an unclean election that it does not know (rule 21)", () => {

@@ -70,7 +70,7 @@ describe("Watermarks", () => {
     expect(() => marks.truncated(7)).toThrow("below the high watermark")
     marks.truncatedUncleanly(5)
     expect([marks.highWatermark, marks.lastStableOffset, marks.logEndOffset]).toEqual([5, 5, 5])
-    expect(() => marks.truncatedUncleanly(1)).toThrow("is reset")
+    expect(() => marks.truncatedUncleanly(1)).toThrow("must be reset")
 
     expect(() => marks.reset(4, false)).toThrow("below the high watermark")
     marks.reset(20, false)
