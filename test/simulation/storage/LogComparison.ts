@@ -69,7 +69,8 @@ const inEpochs = (store: PartitionStore, log: LogState): Difference => {
   if (log.start === log.end && store.epochs.size === 0 && log.epochs.at(-1)?.start !== log.end) return undefined
   for (let offset = log.start; offset <= log.end; offset++) {
     const due = log.epochs.findLast(({ start }) => start <= offset)?.epoch ?? -1
-    if (store.epochs.epochAt(offset) !== due) return differs(`the epoch at ${offset}`, store.epochs.epochAt(offset), due)
+    if (store.epochs.epochAt(offset) !== due)
+      return differs(`the epoch at ${offset}`, store.epochs.epochAt(offset), due)
   }
   return differs("the latest epoch", store.epochs.latestEpoch, log.epochs.at(-1)?.epoch ?? -1)
 }

@@ -90,7 +90,8 @@ const watch = Effect.fnUntraced(function* <E, R>(
     entry.failed(exit.cause, final)
     tell(yield* Events, options.name, exit.cause, final)
     yield* Effect.logError(
-      `The fiber "${options.name}" failed and ${final ? "will not be restarted" : "will be restarted"}: ` + `${Cause.pretty(exit.cause)}`
+      `The fiber "${options.name}" failed and ${final ? "will not be restarted" : "will be restarted"}: ` +
+        `${Cause.pretty(exit.cause)}`
     )
     if (final) {
       if (options.onGiveUp !== undefined) yield* options.onGiveUp(exit.cause)

@@ -91,7 +91,9 @@ export const claimDirectory: (
     while (true) {
       const { number, claimant } = yield* Effect.try({ try: () => newest(folder, shared), catch: failed })
       if (claimant !== undefined && !claimant.beats && shared && claimant.machine !== machine) {
-        const reason = `process ${claimant.pid} on another host holds or held the lock and cannot be reached. If that process ` + `has exited, remove ${folder}`
+        const reason =
+          `process ${claimant.pid} on another host holds or held the lock and cannot be reached. If that process ` +
+          `has exited, remove ${folder}`
         return yield* new LockImpossible({ directory, reason })
       }
       if (claimant !== undefined && (yield* isAlive(folder, number, claimant, own, shared))) {
@@ -182,7 +184,8 @@ const isAlive = Effect.fnUntraced(function* (
   // A refused connection proves that the claimant is dead only if its sockets are visible from this host.
   if (socket !== null && (!shared || claimant.machine === own.machine)) return false
   yield* Effect.logInfo(
-    `The data directory was last used by process ${claimant.pid}, which is on another host or cannot be ` + `reached. Waiting up to ${SILENT_MS / 1000} s for its heartbeat.`
+    `The data directory was last used by process ${claimant.pid}, which is on another host or cannot be ` +
+      `reached. Waiting up to ${SILENT_MS / 1000} s for its heartbeat.`
   )
   return yield* changes(folder, number, SILENT_MS)
 })

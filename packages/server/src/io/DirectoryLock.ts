@@ -33,7 +33,10 @@ export class DirectoryLocked extends Data.TaggedError("DirectoryLocked")<{
   override get message() {
     const holder = this.pid === undefined ? "another process" : `process ${this.pid}`
     const where = this.elsewhere === true ? " in another container or on another host" : ""
-    return `The data directory ${this.directory} is in use by ${holder}${where}. Stop that process, or give this node ` + "its own directory."
+    return (
+      `The data directory ${this.directory} is in use by ${holder}${where}. Stop that process, or give this node ` +
+      "its own directory."
+    )
   }
 }
 
@@ -79,7 +82,8 @@ const acquire = Effect.fnUntraced(function* (directory: string, address: LockAdd
     if (server !== undefined) return server
     if (isSquatted(directory, address.name)) {
       yield* Effect.logWarning(
-        `Another user's process holds the lock socket of ${directory}, so only the lock inside the directory ` + "is used."
+        `Another user's process holds the lock socket of ${directory}, so only the lock inside the directory ` +
+          "is used."
       )
       return undefined
     }
@@ -87,7 +91,9 @@ const acquire = Effect.fnUntraced(function* (directory: string, address: LockAdd
     if (holder.alive) return yield* new DirectoryLocked({ directory, pid: holder.pid })
     if (address.kind === "file" && !(yield* clearStale(address.name))) yield* Effect.sleep(ATTEMPT_AGAIN_AFTER)
   }
-  const reason = `no process is listening on ${address.name}, but it cannot be taken over. Remove it and its .takeover ` + "directory manually"
+  const reason =
+    `no process is listening on ${address.name}, but it cannot be taken over. Remove it and its .takeover ` +
+    "directory manually"
   return yield* new LockImpossible({ directory, reason })
 })
 

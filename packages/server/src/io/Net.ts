@@ -322,7 +322,10 @@ function explain({ host, port }: ListenOptions, error: NodeJS.ErrnoException): s
       return `the port is already in use by ${holder ?? "another process"}. Stop it, or choose another port.`
     }
     case "EACCES":
-      return `this user is not allowed to bind port ${port}. Choose a port of 1024 or higher, or grant permission to ` + "bind privileged ports."
+      return (
+        `this user is not allowed to bind port ${port}. Choose a port of 1024 or higher, or grant permission to ` +
+        "bind privileged ports."
+      )
     case "EADDRNOTAVAIL":
       return `this host does not have the address ${host}. Listen on 0.0.0.0, or on an address that "ip address" shows.`
     case "ENOTFOUND":

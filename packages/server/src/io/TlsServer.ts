@@ -173,7 +173,10 @@ const sentenceOf = (error: Error): string => {
     case "ERR_SSL_WRONG_VERSION_NUMBER":
     case "ERR_SSL_PACKET_LENGTH_TOO_LONG":
     case "ERR_SSL_HTTP_REQUEST":
-      return "it does not use TLS, but this listener requires it: set the client's security.protocol to SSL or " + "SASL_SSL (ssl: true)"
+      return (
+        "it does not use TLS, but this listener requires it: set the client's security.protocol to SSL or " +
+        "SASL_SSL (ssl: true)"
+      )
     case "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE":
       return "it presented no certificate, but this listener requires one"
     case "ERR_SSL_TLSV1_ALERT_UNKNOWN_CA":

@@ -161,7 +161,8 @@ const make = Effect.gen(function* () {
       Deferred.doneUnsafe(failure, Exit.succeed(error))
       for (const owner of owners.values()) {
         const defect = tell(owner, error)
-        if (defect !== undefined) runFork(Effect.logError("A log could not be notified of the write-ahead log's failure", defect))
+        if (defect !== undefined)
+          runFork(Effect.logError("A log could not be notified of the write-ahead log's failure", defect))
       }
     },
     sealed: (sequence) => {

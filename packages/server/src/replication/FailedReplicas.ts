@@ -21,8 +21,10 @@ interface Place {
 
 const keyOf = ({ topic, partition }: Place): ProblemKey => ({ kind: "replica-failed", topic, partition })
 
-const REPLACED = "The replica will be rebuilt from the leader as soon as the other replicas are healthy and can do without it."
-const ONLY_COPY = "This is the only replica, so it keeps serving the records that are readable. Restore the others from a backup."
+const REPLACED =
+  "The replica will be rebuilt from the leader as soon as the other replicas are healthy and can do without it."
+const ONLY_COPY =
+  "This is the only replica, so it keeps serving the records that are readable. Restore the others from a backup."
 
 const outlook = ({ kind }: ReplicaFailure, replicas: number): string => {
   if (replicas > 1) return REPLACED
@@ -85,7 +87,9 @@ export class FailedReplicas {
 
   block(stream: number, place: Place, { message: cause }: DiskError): void {
     this.#blocked.set(stream, place)
-    const message = `The replica cannot be created, because its old directory cannot be moved aside. ${cause} Fix the mount or ` + "the permissions, then restart the node."
+    const message =
+      `The replica cannot be created, because its old directory cannot be moved aside. ${cause} Fix the mount or ` +
+      "the permissions, then restart the node."
     this.#health.report({ ...keyOf(place), message })
   }
 
@@ -121,7 +125,9 @@ export class FailedReplicas {
   #keep(stream: number, place: Place, path: string): void {
     this.#kept.set(stream, place)
     if (this.#failed.has(stream) || this.#blocked.has(stream)) return
-    const message = `The replica failed and is being rebuilt from the leader. Its old files stay in ${path} until the rebuild ` + "is complete."
+    const message =
+      `The replica failed and is being rebuilt from the leader. Its old files stay in ${path} until the rebuild ` +
+      "is complete."
     this.#health.report({ ...keyOf(place), message })
   }
 

@@ -249,7 +249,9 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       if (!(error instanceof DiskError)) throw error
       const { topic, partition } = this.partition
       this.#store.context.report(
-        `Cannot save the producer state of ${topic}-${partition}. ${error.message} If the node crashes before ` + `disk space is available again, retries of records below offset ${this.#store.logStartOffset} may be ` + "stored twice."
+        `Cannot save the producer state of ${topic}-${partition}. ${error.message} If the node crashes before ` +
+          `disk space is available again, retries of records below offset ${this.#store.logStartOffset} may be ` +
+          "stored twice."
       )
     }
   }

@@ -22,7 +22,8 @@ export const makeReplicaSteps = Effect.gen(function* () {
     leadership: ({ topic, partition, isSettled, leaderEpoch, takeoverMicros }: Partition) =>
       debug(() =>
         isSettled
-          ? `This node leads ${topic}-${partition} in epoch ${leaderEpoch}, ` + `${(takeoverMicros / 1_000).toFixed(1)} ms after it was elected.`
+          ? `This node leads ${topic}-${partition} in epoch ${leaderEpoch}, ` +
+            `${(takeoverMicros / 1_000).toFixed(1)} ms after it was elected.`
           : `This node no longer leads ${topic}-${partition}.`
       )
   }

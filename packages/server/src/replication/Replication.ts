@@ -126,7 +126,8 @@ export class Replication implements Turnable {
     if (!this.#damaged.has(node)) {
       this.#damaged.add(node)
       this.#report(
-        `Rejected damaged records from node ${node} for partition ${frame.partition} of topic ` + `${frame.topicId}: ${problem}. Check that node's memory and disk, and the network between the nodes.`
+        `Rejected damaged records from node ${node} for partition ${frame.partition} of topic ` +
+          `${frame.topicId}: ${problem}. Check that node's memory and disk, and the network between the nodes.`
       )
     }
     return false

@@ -153,7 +153,10 @@ export class SavedRecords {
       return hasConflicts ? CONFLICTS_CHECK_MS : hasTruncated ? TRUNCATED_CHECK_MS : undefined
     }).pipe(
       Effect.catch(({ message }) =>
-        Effect.as(Effect.logWarning(`Cannot check the saved files of truncated records. ${message}`), TRUNCATED_CHECK_MS)
+        Effect.as(
+          Effect.logWarning(`Cannot check the saved files of truncated records. ${message}`),
+          TRUNCATED_CHECK_MS
+        )
       )
     )
   }
@@ -214,7 +217,8 @@ const sizeOf = (disk: Disk["Service"], path: string): number => {
   }
 }
 
-const LOST = "The leader is missing records that were committed, probably because another node was restored from a snapshot."
+const LOST =
+  "The leader is missing records that were committed, probably because another node was restored from a snapshot."
 
 const conflictMessage = (disk: Disk["Service"], files: ReadonlyArray<SavedFile>): string => {
   const more = files.length > 1 ? ` and ${files.length - 1} more in that folder` : ""

@@ -117,7 +117,9 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
   if (endOffset === plan.dirtyFrom && plan.endOffset > plan.dirtyFrom) {
     return yield* new StorageError({
       path: store.segments.directory,
-      reason: `the keys of one batch do not fit into log.cleaner.dedupe.buffer.size=${pass.dedupeBufferBytes}. ` + "Increase that setting"
+      reason:
+        `the keys of one batch do not fit into log.cleaner.dedupe.buffer.size=${pass.dedupeBufferBytes}. ` +
+        "Increase that setting"
     })
   }
   const rules = rulesOf(pass, keys, endOffset, transactions)

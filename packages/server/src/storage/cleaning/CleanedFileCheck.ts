@@ -39,5 +39,7 @@ export const checkCleanedFile = Effect.fnUntraced(function* (
 const refused = (file: SegmentFile, problem: string): StorageError =>
   new StorageError({
     path: file.logPath,
-    reason: `the compacted copy differs from what was written (${problem}), so the log is left unchanged. Please ` + "report this"
+    reason:
+      `the compacted copy differs from what was written (${problem}), so the log is left unchanged. Please ` +
+      "report this"
   })

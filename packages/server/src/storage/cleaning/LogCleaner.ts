@@ -272,7 +272,9 @@ const failed = (cleaner: Cleaner, store: PartitionStore, error: DiskError | Stor
   }
   const isNews = !cleaner.told.has(store)
   cleaner.told.add(store)
-  const sentence = `Compaction of ${store.segments.directory} is paused: ${error.message} The log is unchanged. Free some disk ` + "space."
+  const sentence =
+    `Compaction of ${store.segments.directory} is paused: ${error.message} The log is unchanged. Free some disk ` +
+    "space."
   return isNews ? Effect.logWarning(sentence) : Effect.void
 }
 
@@ -287,7 +289,8 @@ const giveUp = (
   stats.uncleanable++
   store.failIfDamaged(error)
   context.report(
-    `Compaction of ${store.segments.directory} is disabled until the next start; other logs are not affected. ` + `${error.message}`
+    `Compaction of ${store.segments.directory} is disabled until the next start; other logs are not affected. ` +
+      `${error.message}`
   )
 }
 

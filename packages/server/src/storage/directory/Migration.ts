@@ -29,7 +29,11 @@ export class MigrationFailed extends Data.TaggedError("MigrationFailed")<{
   readonly reason: string
 }> {
   override get message() {
-    return `Cannot upgrade the data directory ${this.directory} from format ${this.from} to ${this.from + 1}: ` + `${this.reason}. No data was lost. Fix the cause and start again, or keep using a version that supports ` + `format ${this.from}.`
+    return (
+      `Cannot upgrade the data directory ${this.directory} from format ${this.from} to ${this.from + 1}: ` +
+      `${this.reason}. No data was lost. Fix the cause and start again, or keep using a version that supports ` +
+      `format ${this.from}.`
+    )
   }
 }
 

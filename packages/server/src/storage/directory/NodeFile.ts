@@ -31,7 +31,8 @@ export interface NodeFile {
 }
 
 export const MOVE_INTERRUPTED =
-  "the node stopped while moving damaged files aside. Start it with its --peer list, so that it is rebuilt " + "from the cluster."
+  "the node stopped while moving damaged files aside. Start it with its --peer list, so that it is rebuilt " +
+  "from the cluster."
 
 export class NodeFileRefused extends Data.TaggedError("NodeFileRefused")<{
   readonly path: string
@@ -109,7 +110,8 @@ export const readNodeFile = Effect.fnUntraced(function* (disk: Disk["Service"], 
   const text = yield* tryDisk(() => new TextDecoder().decode(readWhole(disk, path)))
   const json = yield* Effect.try({
     try: (): unknown => JSON.parse(text),
-    catch: () => new NodeFileRefused({ path, reason: "it is not valid JSON. Restore it, or start with an empty data directory." })
+    catch: () =>
+      new NodeFileRefused({ path, reason: "it is not valid JSON. Restore it, or start with an empty data directory." })
   })
   const format = typeof json === "object" && json !== null && "format" in json ? json.format : undefined
   if (typeof format === "number" && Number.isInteger(format) && !(format >= FORMAT_OLDEST && format <= FORMAT)) {
@@ -121,7 +123,10 @@ export const readNodeFile = Effect.fnUntraced(function* (disk: Disk["Service"], 
     return yield* new NodeFileRefused({ path, reason })
   }
   if (!isNodeFile(json)) {
-    return yield* new NodeFileRefused({ path, reason: "required fields are missing. Restore it, or start with an empty data directory." })
+    return yield* new NodeFileRefused({
+      path,
+      reason: "required fields are missing. Restore it, or start with an empty data directory."
+    })
   }
   return json
 })
@@ -144,7 +149,10 @@ const uuid = Effect.gen(function* () {
 
 const conflict = (held: NodeFile, identity: NodeIdentity): string | undefined => {
   if (held.nodeId !== identity.nodeId) {
-    return `the directory belongs to node ${held.nodeId}, but this is node ${identity.nodeId}. Give each node its own ` + "directory."
+    return (
+      `the directory belongs to node ${held.nodeId}, but this is node ${identity.nodeId}. Give each node its own ` +
+      "directory."
+    )
   }
   if (held.replaces !== undefined && identity.hasPeers !== true) return MOVE_INTERRUPTED
   return clusterIdConflict(held.clusterId, identity.clusterId)
@@ -153,7 +161,8 @@ const conflict = (held: NodeFile, identity: NodeIdentity): string | undefined =>
 export const clusterIdConflict = (held: string, configured: string | undefined): string | undefined =>
   configured === undefined || configured === held
     ? undefined
-    : `the directory belongs to cluster ${held}, but this node is configured for cluster ${configured}. Set ` + `--cluster-id (CLUSTER_ID) to ${held}, or give the node an empty data directory.`
+    : `the directory belongs to cluster ${held}, but this node is configured for cluster ${configured}. Set ` +
+      `--cluster-id (CLUSTER_ID) to ${held}, or give the node an empty data directory.`
 
 const tryDisk = <A>(run: () => A): Effect.Effect<A, DiskError> =>
   Effect.suspend(() => {

@@ -78,7 +78,9 @@ const prepare = (disk: Disk["Service"], directory: string): Effect.Effect<boolea
       return Effect.fail(
         new NodeFileRefused({
           path: disk.join(directory, NODE_FILE),
-          reason: `the file does not exist, but the directory is not empty (${named}). Give the broker an empty ` + "directory, or restore the file if this is the broker's data."
+          reason:
+            `the file does not exist, but the directory is not empty (${named}). Give the broker an empty ` +
+            "directory, or restore the file if this is the broker's data."
         })
       )
     } catch (error) {

@@ -129,7 +129,9 @@ export const readCheckpoint = (disk: Disk["Service"], directory: string): Checkp
       path,
       isDamage,
       reason:
-        "the checkpoint is damaged or was written by another version. Do not replace it with an older copy. In " + "a cluster, start this node with an empty data directory. On a single node, restore the whole data " + "directory from a backup."
+        "the checkpoint is damaged or was written by another version. Do not replace it with an older copy. In " +
+        "a cluster, start this node with an empty data directory. On a single node, restore the whole data " +
+        "directory from a backup."
     })
   }
   return decode(new Input(bytes), view.getUint32(0, true))

@@ -112,7 +112,8 @@ export const dropRemains = (
   streams.set(stream, droppedStream(known?.promised ?? 0, at))
   if (!noteDropped(context, stream, at)) {
     return context.warn(
-      `The leftover files of ${topic}-${partition} stay until the next start: the write-ahead log has no space ` + "to record that this node no longer hosts the partition."
+      `The leftover files of ${topic}-${partition} stay until the next start: the write-ahead log has no space ` +
+        "to record that this node no longer hosts the partition."
     )
   }
   if (!directories.delete(name) || keepIfFailed(context, name, stream, at)) return

@@ -387,9 +387,7 @@ export const rewindSnapshots = (store: PartitionStore): void => {
     }
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
-    context.report(
-      `Cannot truncate the producer state in ${segments.directory} to match the log. ${error.message}`
-    )
+    context.report(`Cannot truncate the producer state in ${segments.directory} to match the log. ${error.message}`)
   }
 }
 

@@ -207,7 +207,9 @@ const discard = (store: PartitionStore, writer: SegmentsWriter): void => {
     writer.discard()
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
-    store.context.report(`Cannot roll back a failed write to the files in ${store.segments.directory}. ${error.message}`)
+    store.context.report(
+      `Cannot roll back a failed write to the files in ${store.segments.directory}. ${error.message}`
+    )
   }
 }
 

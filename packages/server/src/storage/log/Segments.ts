@@ -144,9 +144,7 @@ export class Segments {
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.notCleanable = error.message
-      this.context.report(
-        `Compaction of ${this.directory} is disabled until the next start. ${error.message}`
-      )
+      this.context.report(`Compaction of ${this.directory} is disabled until the next start. ${error.message}`)
     }
   }
 
@@ -186,7 +184,8 @@ export class Segments {
    * `StorageError`.
    */
   applyCuts(): void {
-    if (this.owesCut) throw new StorageError({ path: this.directory, reason: "these files could not be read at startup" })
+    if (this.owesCut)
+      throw new StorageError({ path: this.directory, reason: "these files could not be read at startup" })
     const { disk, handles } = this.context
     for (const { file, removed } of this.#cuts) {
       if (!removed) {

@@ -33,7 +33,8 @@ export const markStart = ({ context, directory, isAbandoned }: Segments, offset:
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     context.warn(
-      `Cannot record the log start in ${directory}. If the node crashes before disk space is available again, ` + `the replica will look damaged. ${error.message}`
+      `Cannot record the log start in ${directory}. If the node crashes before disk space is available again, ` +
+        `the replica will look damaged. ${error.message}`
     )
     return false
   }

@@ -47,7 +47,8 @@ export class Unsettled {
     if (!this.#stores.has(store)) {
       this.#stores.add(store)
       store.context.report(
-        `${nameOf(store)} cannot be written to its files: ${reason} Its records stay in the write-ahead log, ` + `and other partitions are not affected. Check ${store.segments.directory}.`
+        `${nameOf(store)} cannot be written to its files: ${reason} Its records stay in the write-ahead log, ` +
+          `and other partitions are not affected. Check ${store.segments.directory}.`
       )
       store.fail({ kind: "damaged", reason: `Cannot write to ${store.segments.directory}: ${reason}` })
     }

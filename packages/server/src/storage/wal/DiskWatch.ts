@@ -108,7 +108,8 @@ export class DiskWatch {
     }
     const message = /\b(?:ENOSPC|EDQUOT|ESHORT)\b/.test(cause)
       ? `The disk of ${directory} is full, so no records are stored. ${cause} Free space, delete a topic or lower its retention; writes resume automatically.`
-      : `The write-ahead log in ${directory} is full, so no records are stored. ${cause} Writes resume ` + "automatically when that error is resolved."
+      : `The write-ahead log in ${directory} is full, so no records are stored. ${cause} Writes resume ` +
+        "automatically when that error is resolved."
     return { kind: "disk-full", message }
   }
 }

@@ -129,7 +129,10 @@ export class WalAppender {
   }
 
   reserve(kind: number, stream: number, length: number, endOffset: number, isCarried = false): number {
-    assert(length >= 0 && stream >= 0 && stream <= STREAM_MAX, "a WAL record needs a non-negative length and a 32-bit log id")
+    assert(
+      length >= 0 && stream >= 0 && stream <= STREAM_MAX,
+      "a WAL record needs a non-negative length and a 32-bit log id"
+    )
     const header = this.#end
     const limit = !isOfRecords(kind) ? this.#limit : isCarried ? this.#batchLimit : this.#producerLimit
     if (header + FRAME_HEADER_BYTES + length > limit) {

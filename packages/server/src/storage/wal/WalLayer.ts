@@ -140,7 +140,13 @@ const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch
     segments.maintain
   )
   yield* supervise(
-    { name: "wal committer", part: "log", waits: { time: "a block to write, or a sync to finish" }, restart: "never", onDown },
+    {
+      name: "wal committer",
+      part: "log",
+      waits: { time: "a block to write, or a sync to finish" },
+      restart: "never",
+      onDown
+    },
     committer.run
   )
   yield* supervise(

@@ -281,7 +281,8 @@ export function visitLog(log: Pick<OpenedLog, "live" | "runs">, geometry: Geomet
   for (const run of log.runs) {
     const sequence = Math.floor(run.start / segmentBytes)
     const segment = log.live.find((one) => one.sequence === sequence)
-    if (segment === undefined) throw new Error(`Segment ${sequence} of the write-ahead log was released before it was read back.`)
+    if (segment === undefined)
+      throw new Error(`Segment ${sequence} of the write-ahead log was released before it was read back.`)
     const length = segment.file.read(bytes, 0, run.end - run.start, run.start - segment.startAddress)
     for (let at = 0; at < length; ) {
       const end = at + view.getUint32(at + 40, true)

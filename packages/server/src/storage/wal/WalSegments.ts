@@ -480,7 +480,9 @@ export class WalSegments {
       () => {
         file.close()
         return Effect.as(
-          Effect.logWarning(`${path} was deleted while the node was running. Its records are already stored elsewhere.`),
+          Effect.logWarning(
+            `${path} was deleted while the node was running. Its records are already stored elsewhere.`
+          ),
           undefined
         )
       }

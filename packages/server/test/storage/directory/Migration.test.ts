@@ -29,7 +29,9 @@ it.effect("a directory goes through the steps that it lacks, in order, each unti
     const ran: Array<number> = []
     const last = FORMAT - 1
     const error = yield* Effect.flip(migrate("/data", yield* open, stepsTo(ran, new Set([last]))))
-    expect(error.message).toContain(`Cannot upgrade the data directory /data from format ${last} to ${FORMAT}: the disk is full.`)
+    expect(error.message).toContain(
+      `Cannot upgrade the data directory /data from format ${last} to ${FORMAT}: the disk is full.`
+    )
     expect((yield* open).format).toBe(last)
     expect(yield* migrate("/data", yield* open, stepsTo(ran))).toBe(FORMAT)
     const held = yield* open

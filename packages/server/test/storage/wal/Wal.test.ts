@@ -424,7 +424,9 @@ describe("room", () => {
       expect(node.wal.frameBytesMax).toBe(8192 - 4096)
       yield* writeAll(node, 1, 9, node.wal.frameBytesMax)
       expect(node.notified).toEqual(range(1, 9))
-      expect(() => node.wal.reserve(FrameKind.Batch, 1, node.wal.frameBytesMax + 1, 0)).toThrow("must not exceed 4096 bytes")
+      expect(() => node.wal.reserve(FrameKind.Batch, 1, node.wal.frameBytesMax + 1, 0)).toThrow(
+        "must not exceed 4096 bytes"
+      )
       yield* node.close
     })
   )
