@@ -214,7 +214,7 @@ describe("failure", () => {
         for (const index of order) disk.finishSync(index, disk.pendingSyncs[index] === first ? "EIO" : undefined)
         expect(node.notified).toEqual([])
         expect(Exit.isFailure(yield* Fiber.join(waiter))).toBe(true)
-        yield* expectFailed(node, "refused to datasync")
+        yield* expectFailed(node, 'operation "datasync" failed')
         expect(node.notified).toEqual([])
       }
     })
