@@ -214,7 +214,7 @@ describe("failure", () => {
         for (const index of order) disk.finishSync(index, disk.pendingSyncs[index] === first ? "EIO" : undefined)
         expect(node.notified).toEqual([])
         expect(Exit.isFailure(yield* Fiber.join(waiter))).toBe(true)
-        yield* expectFailed(node, "refused to datasync")
+        yield* expectFailed(node, 'operation "datasync" failed')
         expect(node.notified).toEqual([])
       }
     })
@@ -424,7 +424,9 @@ describe("room", () => {
       expect(node.wal.frameBytesMax).toBe(8192 - 4096)
       yield* writeAll(node, 1, 9, node.wal.frameBytesMax)
       expect(node.notified).toEqual(range(1, 9))
-      expect(() => node.wal.reserve(FrameKind.Batch, 1, node.wal.frameBytesMax + 1, 0)).toThrow("must not exceed 4096 bytes")
+      expect(() => node.wal.reserve(FrameKind.Batch, 1, node.wal.frameBytesMax + 1, 0)).toThrow(
+        "must not exceed 4096 bytes"
+      )
       yield* node.close
     })
   )
