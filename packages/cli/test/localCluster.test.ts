@@ -2,34 +2,39 @@
  * Clients without an address find a running `cluster dev`. The test cluster runs on free ports, and a link makes its file count as the
  * file for the default port, in a temporary folder of the test's own.
  */
+
 import { once } from "node:events"
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
 import { type AddressInfo, createServer } from "node:net"
 import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest"
-import { commandLine, DevCluster, PATIENCE_MS } from "../../../test/support/DevCluster.ts"
+import { DevCluster, PATIENCE_MS } from "../../../test/support/DevCluster.ts"
 import { clusterFile, DEFAULT_KAFKA_PORT, localAdminAddress, localNodes } from "../src/admin/LocalCluster.ts"
 import { connectAdmin } from "../src/admin/promises.ts"
+import { commandLine } from "./commands/CommandLine.ts"
 
-// Set before `support/DevCluster` copies the environment for its processes.
-const folder = await vi.hoisted(async () => {
-  const [fs, os] = [await import("node:fs"), await import("node:os")]
-  const own = fs.mkdtempSync(`${os.tmpdir()}/chronik-local-`)
-  vi.stubEnv("TMPDIR", own)
-  for (const name of ["CHRONIK_ADMIN", "CHRONIK_ADMIN_KEY", "CHRONIK_ADMIN_KEY_FILE"]) vi.stubEnv(name, "")
-  return own
-})
+const folder = mkdtempSync(join(tmpdir(), "chronik-local-"))
+
+/** Switches to a new temporary folder, and returns the path of the file for the default port in it. */
+function ownClusterFile(): string {
+  vi.stubEnv("TMPDIR", mkdtempSync(join(folder, "tmp-")))
+  mkdirSync(dirname(clusterFile(DEFAULT_KAFKA_PORT)), { mode: 0o700 })
+  return clusterFile(DEFAULT_KAFKA_PORT)
+}
+
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 describe("with cluster dev running", { timeout: PATIENCE_MS }, () => {
   let cluster: DevCluster
-  const withoutAddress = (...args: ReadonlyArray<string>) => commandLine("", args)
+  let file: string
   const adminOf = (node: number): string => `127.0.0.1:${cluster.port + 2_000 + node - 1}`
 
   beforeAll(async () => {
     cluster = await DevCluster.start()
-    symlinkSync(clusterFile(cluster.port), clusterFile(DEFAULT_KAFKA_PORT))
+    file = clusterFile(cluster.port)
+    symlinkSync(file, ownClusterFile())
+    for (const name of ["BOOTSTRAP_SERVER", "ADMIN", "ADMIN_KEY", "ADMIN_KEY_FILE"]) vi.stubEnv(`CHRONIK_${name}`, "")
   }, PATIENCE_MS)
   // Without the file, the tests would connect to whatever runs on the default ports.
   beforeEach(() => expect(localNodes()).toHaveLength(3))
@@ -42,12 +47,12 @@ describe("with cluster dev running", { timeout: PATIENCE_MS }, () => {
   })
 
   it("trace, top and connectAdmin() need no address", async () => {
-    expect((await withoutAddress("topic", "create", "orders")).code).toBe(0)
-    expect(await withoutAddress("trace", "--last", "--api", "CreateTopics")).toMatchObject({
+    expect((await commandLine("topic", "create", "orders")).code).toBe(0)
+    expect(await commandLine("trace", "--last", "--api", "CreateTopics")).toMatchObject({
       code: 0,
       stdout: expect.stringContaining("CreateTopics")
     })
-    expect((await withoutAddress("top", "-n", "1", "--interval", "1ms")).stdout).toContain(adminOf(1))
+    expect((await commandLine("top", "-n", "1", "--interval", "1ms")).stdout).toContain(adminOf(1))
     expect((await connectAdmin().status()).node).toBe(1)
     const nodesOfEvents = new Set<number>()
     for await (const { node } of connectAdmin().events({ follow: false })) nodesOfEvents.add(node)
@@ -60,7 +65,7 @@ describe("with cluster dev running", { timeout: PATIENCE_MS }, () => {
     expect(fetches).not.toHaveBeenCalled()
     fetches.mockRestore()
     writeFileSync(join(folder, "token"), "of-another-node")
-    expect(await withoutAddress("trace", "--admin-key-file", join(folder, "token"))).toMatchObject({
+    expect(await commandLine("trace", "--admin-key-file", join(folder, "token"))).toMatchObject({
       code: 1,
       stderr: expect.stringContaining("the token was not sent")
     })
@@ -71,27 +76,23 @@ describe("with cluster dev running", { timeout: PATIENCE_MS }, () => {
     await cluster.statusWhere(
       ({ nodes, controller }) => controller > 1 && nodes.some(({ node, alive }) => node === 1 && !alive)
     )
-    expect((await withoutAddress("cluster", "status")).stdout).toMatch(/^1 +\S+ +down/m)
-    expect((await withoutAddress("trace")).code).toBe(0)
-    expect((await withoutAddress("top", "-n", "1", "--interval", "1ms")).stdout).toContain(adminOf(2))
+    expect((await commandLine("cluster", "status")).stdout).toMatch(/^1 +\S+ +down/m)
+    expect((await commandLine("trace")).code).toBe(0)
+    expect((await commandLine("top", "-n", "1", "--interval", "1ms")).stdout).toContain(adminOf(2))
     expect((await connectAdmin().status()).node).toBe(2)
   })
 
-  it("commands say how to restart when all nodes are killed, and the file goes with the cluster", async () => {
+  it("commands say how to restart when all nodes are killed, and the file is removed on exit", async () => {
     for (const node of [2, 3]) await cluster.order("kill", node)
-    expect((await withoutAddress("topic", "list", "--timeout", "1")).stderr).toContain("cluster dev restart")
+    expect((await commandLine("topic", "list", "--timeout", "1")).stderr).toContain("cluster dev restart")
     await cluster.dispose()
-    expect(existsSync(clusterFile(cluster.port))).toBe(false)
+    expect(existsSync(file)).toBe(false)
   })
 })
 
 describe("the cluster's file", () => {
   const node = { kafka: "127.0.0.1:1", admin: "127.0.0.1:2", ready: true }
-  const write = (pid: number): void => {
-    vi.stubEnv("TMPDIR", mkdtempSync(join(tmpdir(), "own-")))
-    mkdirSync(dirname(clusterFile(DEFAULT_KAFKA_PORT)), { mode: 0o700 })
-    writeFileSync(clusterFile(DEFAULT_KAFKA_PORT), JSON.stringify({ pid, nodes: [node] }))
-  }
+  const write = (pid: number): void => writeFileSync(ownClusterFile(), JSON.stringify({ pid, nodes: [node] }))
 
   it("is ignored if its process is gone, or if other users can write to its folder", () => {
     write(2 ** 31 - 1)

@@ -244,10 +244,10 @@ describe("what is wrong is said in one sentence", () => {
     [
       "a topic's config",
       { flags: { set: ["file.delete.delay.ms=1"] } },
-      'for all topics it is "log.segment.delete.delay.ms"'
+      'The broker-wide default is "log.segment.delete.delay.ms"'
     ],
     ["a broker config out of bounds", { flags: { set: ["num.partitions=0"] } }, "num.partitions"],
-    ["a broker config of ours", { flags: { set: ["log.dirs=/x"] } }, "is set with --data-dir"],
+    ["a broker config of ours", { flags: { set: ["log.dirs=/x"] } }, "use --data-dir instead"],
     [
       "one address and several",
       { flags: { listener: ["a=:1"], "advertised-addr": "x" } },
