@@ -55,7 +55,7 @@ describe("with cluster dev running", { timeout: PATIENCE_MS }, () => {
     expect((await commandLine("top", "-n", "1", "--interval", "1ms")).stdout).toContain(adminOf(1))
     expect((await connectAdmin().status()).node).toBe(1)
     const nodesOfEvents = new Set<number>()
-    for await (const { node } of connectAdmin().events({ follow: false })) nodesOfEvents.add(node)
+    for await (const { node } of connectAdmin().events({ last: 20, follow: false })) nodesOfEvents.add(node)
     expect(nodesOfEvents).toContain(1)
   })
 
