@@ -2,6 +2,6 @@ import { connectAdmin } from "chronik-effect/admin/promises"
 
 const admin = connectAdmin()
 const moved = await admin.resetGroup({ group: "billing", to: "earliest", topics: [{ topic: "orders" }] })
-for (const { partition, from, to } of moved) console.log(`partition ${partition}: ${from ?? "nothing"} -> ${to}`)
+for (const { partition, from, to } of moved) console.log(`partition ${partition}: ${from ?? "none"} -> ${to}`)
 const { groups } = await admin.groups({ lag: true })
 for (const { group, state, lag } of groups) console.log(group, state, lag)

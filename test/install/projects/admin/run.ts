@@ -1,10 +1,10 @@
-/** The programs of docs/admin.md, one after the other, beside a broker. */
+/** Runs the example programs of docs/admin.md in sequence against one broker. */
 import { ok } from "node:assert"
 import { startBroker } from "chronik-effect/testing"
 
 const broker = await startBroker({ adminPort: 0, config: { "authorizer.class.name": "standard" } })
 process.env.CHRONIK_ADMIN = broker.admin!
-const said: Array<unknown> = []
+const printed: Array<unknown> = []
 const { log } = console
 for (const area of [
   "topics",
@@ -18,10 +18,10 @@ for (const area of [
   "node",
   "effects"
 ]) {
-  const before = said.length
-  console.log = (...words: ReadonlyArray<unknown>) => void said.push(words.join(" "))
+  const before = printed.length
+  console.log = (...words: ReadonlyArray<unknown>) => void printed.push(words.join(" "))
   await import(`./${area}.js`)
   console.log = log
-  ok(said.length > before, `${area} has something to say`)
+  ok(printed.length > before, `${area} printed nothing`)
 }
 await broker.close()

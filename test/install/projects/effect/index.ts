@@ -1,4 +1,4 @@
-/** A program on Effect with the broker as one of its layers. */
+/** Checks both broker layers, and the error for a port that is in use. */
 import { strictEqual } from "node:assert"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -21,7 +21,7 @@ const topics = Effect.gen(function* () {
   return { names, port: broker.port }
 })
 
-/** Two brokers at once: each `provide` builds its own. */
+/** Each `provide` builds its own broker. */
 const program = Effect.gen(function* () {
   const durable = yield* Effect.provide(topics, Chronik.layer({ dataDir }))
   const inMemory = yield* Effect.provide(topics, Layer.fresh(Chronik.layerMemory()))

@@ -4,7 +4,7 @@ const { join } = require("node:path")
 const { Kafka, logLevel } = require("kafkajs")
 const { startBroker } = require("chronik-effect/testing")
 
-/** Writes three records to a new topic and reads them again. */
+/** Writes three records to a new topic and reads them back. */
 async function roundTrip(bootstrap) {
   const kafka = new Kafka({ brokers: [bootstrap], logLevel: logLevel.NOTHING })
   const producer = kafka.producer()
@@ -15,10 +15,10 @@ async function roundTrip(bootstrap) {
   await consumer.connect()
   await consumer.subscribe({ topic: "orders", fromBeginning: true })
   const seen = []
-  await new Promise((settle) => {
+  await new Promise((resolve) => {
     consumer.run({
       eachMessage: async ({ message }) => {
-        if (seen.push(String(message.value)) === 3) settle()
+        if (seen.push(String(message.value)) === 3) resolve()
       }
     })
   })
@@ -26,7 +26,7 @@ async function roundTrip(bootstrap) {
   return seen
 }
 
-test("records in memory", async () => {
+test("produces and consumes in memory", async () => {
   const broker = await startBroker({ partitions: 1 })
   try {
     expect(await roundTrip(broker.bootstrap)).toEqual(["a", "b", "c"])
@@ -35,7 +35,7 @@ test("records in memory", async () => {
   }
 }, 30_000)
 
-test("records on the disk, and errors of the disk and the network as sentences", async () => {
+test("produces and consumes on disk, and explains a port or data directory that is in use", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "chronik-jest-"))
   const broker = await startBroker({ dataDir })
   try {
@@ -50,7 +50,7 @@ test("records on the disk, and errors of the disk and the network as sentences",
   rmSync(dataDir, { recursive: true })
 }, 30_000)
 
-test("a broker goes on while the test's own timers are fake", async () => {
+test("a broker runs while the test uses fake timers", async () => {
   jest.useFakeTimers({ doNotFake: ["nextTick", "queueMicrotask"] })
   try {
     const broker = await startBroker()

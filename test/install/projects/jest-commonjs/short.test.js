@@ -1,4 +1,4 @@
-// Nothing but a start and a stop: what the broker loads late would find Jest's environment gone.
+// Only starts and stops a broker. A module that the broker loaded late would fail here, after Jest's teardown.
 const { startBroker } = require("chronik-effect/testing")
 
 test("a broker starts and stops", async () => {
