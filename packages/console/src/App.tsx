@@ -74,7 +74,7 @@ function Frame({ page: current, status, help, onHelp }: FrameProps) {
       <footer>
         {status !== undefined && (
           <p>
-            connected to node {status.node}
+            node {status.node}
             <br />
             <small>{status.version}</small>
           </p>

@@ -82,7 +82,9 @@ const sentence = ({ _tag, message }: AdminError, address: string): string => {
       "it with --admin."
     )
   }
-  return _tag === "Unauthorized" ? `${message} Pass the token file with --admin-key-file.` : message
+  return _tag === "Unauthorized" && !message.includes("--admin-key-file")
+    ? `${message} Pass the key file with --admin-key-file.`
+    : message
 }
 
 /** Parses a duration flag such as `30s` or `5m` into milliseconds. */

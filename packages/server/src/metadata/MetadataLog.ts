@@ -130,7 +130,7 @@ export class MetadataLog extends Context.Service<
 const LOG_FIBER: SupervisedOptions = {
   name: "metadata log",
   part: "metadata",
-  waits: { queue: "a write that is blocked by a full WAL", deferred: "space in the WAL" },
+  waits: { queue: "work", deferred: "space in the WAL" },
   restart: "never"
 }
 
