@@ -15,7 +15,7 @@ const ADMIN: ReadonlyArray<Flag> = [
   {
     name: "admin-key-file",
     value: "FILE",
-    doc: "File with the admin token, if the node requires one",
+    doc: "File with the admin key, if the node requires one",
     variable: "CHRONIK_ADMIN_KEY_FILE",
     connection: true
   },

@@ -112,7 +112,7 @@ const located = async (options: AdminOptions): Promise<AdminOptions> => {
   if ((options.key ?? variable("CHRONIK_ADMIN_KEY")) === undefined) return { ...options, address }
   throw new Failure(
     "InvalidInput",
-    `An admin token was given without an address while "cluster dev" is running, so the token was not sent. Give the address of the token's node, or omit the token to use the dev cluster at ${address}.`
+    `An admin key was given without an address while "cluster dev" is running, so the token was not sent. Give the address of the token's node, or omit the token to use the dev cluster at ${address}.`
   )
 }
 

@@ -1,5 +1,5 @@
 /**
- * The admin tokens of a node that restricts its clients and was started without `--admin-key-file`.
+ * The admin keys of a node that restricts its clients and was started without `--admin-key-file`.
  *
  * The stored token is `admin.key` in the data directory. It is created at the first start, for people and scripts. The
  * process token is for chronik-effect's own clients, which find it automatically (`admin/LocalKey`).
@@ -73,7 +73,7 @@ export function generateKeys(dataDir: string | undefined, warn: (sentence: strin
       })
       if (published.length > 0) return
       warn(
-        `Commands will not find the admin token automatically (${failures.join("; ")}). Pass --admin-key-file ` +
+        `Commands will not find the admin key automatically (${failures.join("; ")}). Pass --admin-key-file ` +
           "to them."
       )
     },
@@ -83,7 +83,7 @@ export function generateKeys(dataDir: string | undefined, warn: (sentence: strin
       const isIntact = found !== undefined && (statSync(storedFile).mode & 0o077) === 0
       const failure = isIntact ? undefined : writePrivate(storedFile, storedKey, true)
       isStored = failure === undefined
-      if (!isStored) warn(`Cannot write the admin token to ${storedFile} (${failure}). The next start tries again.`)
+      if (!isStored) warn(`Cannot write the admin key to ${storedFile} (${failure}). The next start tries again.`)
     },
     file: () => (isStored ? storedFile : published[0]),
     remove: () => {

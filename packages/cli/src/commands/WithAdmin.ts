@@ -31,7 +31,7 @@ const keyOf = (parsed: Parsed): string | undefined => {
   try {
     return readFileSync(file, "utf8").trim()
   } catch (cause) {
-    throw usage(`Cannot read the admin token: ${cause instanceof Error ? cause.message : cause}.`)
+    throw usage(`Cannot read the admin key: ${cause instanceof Error ? cause.message : cause}.`)
   }
 }
 

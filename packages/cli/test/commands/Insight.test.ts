@@ -33,7 +33,7 @@ describe("trace", () => {
     [["--api", "Teleport"], 1, 'There is no API "Teleport"'],
     [["--last", "--slowest"], 2, "Use only one of"],
     [["--since", "soon"], 2, "--since"],
-    [["--admin-key-file", "/nowhere"], 2, "Cannot read the admin token"]
+    [["--admin-key-file", "/nowhere"], 2, "Cannot read the admin key"]
   ])("rejects %j", async (flags, exit, sentence) => {
     const { code, stderr } = await commandLine("trace", ...flags, ...at)
     expect({ code, stderr }).toEqual({ code: exit, stderr: expect.stringContaining(sentence) })

@@ -39,7 +39,7 @@ export class AdminPort extends Context.Service<
         const { admin } = config
         if (admin === undefined || admin === "off")
           return AdminPort.of({ bound: undefined, endpoints: [], startedAtMs })
-        // Clients authenticate with the admin token, not with a certificate.
+        // Clients authenticate with the admin key, not with a certificate.
         const tls = hasCertificate(config) ? (yield* makeCertificates(config, "none")).server : undefined
         const { address: boundAddress, ...bound } = yield* bindPort(admin, load, tls)
         admin.generated?.onBound(boundAddress, bound.port)
