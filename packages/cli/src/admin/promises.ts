@@ -207,7 +207,8 @@ async function* stream(options: AdminOptions, tag: string, asked: object): Async
       const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n")
       rest = lines.pop()!
       for (const line of lines) {
-        if (line === "") continue
+        // Older nodes send the line `null` for a stream without items.
+        if (line === "" || line === "null") continue
         const value = JSON.parse(line) as { readonly failed?: Told }
         if (typeof value.failed === "object") throw failureOf(value.failed)
         yield value

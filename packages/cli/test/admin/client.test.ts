@@ -3,7 +3,7 @@ import * as http from "node:http"
 import type { AddressInfo } from "node:net"
 import { Effect, Stream } from "effect"
 import { Kafka, logLevel } from "kafkajs"
-import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import type { AdminApi } from "../../src/admin/AdminApi.ts"
 import { AdminClient } from "../../src/admin/index.ts"
 import { connectAdmin } from "../../src/admin/promises.ts"
@@ -50,6 +50,26 @@ describe("with promises", () => {
       break
     }
     await consumer.disconnect()
+  })
+
+  it("receives an empty NDJSON body for a stream without items", async () => {
+    const response = await fetch(`http://${broker.admin}/api/Events?follow=false`)
+    expect(await response.text()).toMatch(/^\n*$/)
+    expect(response.headers.get("content-type")).toMatch(/^application\/x-ndjson/)
+    expect(
+      await admin
+        .events({ kinds: ["no-such-kind"], last: 10, follow: false })
+        [Symbol.asyncIterator]()
+        .next()
+    ).toEqual({ done: true })
+  })
+
+  it("skips the line null, with which older nodes end a stream without items", async () => {
+    const old = http.createServer((_, response) => response.end("null\n"))
+    onTestFinished(() => void old.close())
+    await new Promise<void>((listening) => old.listen(0, "127.0.0.1", listening))
+    const client = connectAdmin({ address: `127.0.0.1:${(old.address() as AddressInfo).port}` })
+    expect(await client.events({ follow: false })[Symbol.asyncIterator]().next()).toEqual({ done: true })
   })
 
   it.each([

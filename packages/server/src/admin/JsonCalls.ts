@@ -35,8 +35,9 @@ export const callOverJson = (exchange: HttpExchange, tag: string, calls: AdminCa
       if (!exchange.hasBegun()) return refuse(exchange, status, _tag, message)
       return exchange.end(json({ failed: { _tag, message } }))
     }
-    if (exchange.hasBegun()) return exchange.end()
-    yield* reply(exchange, 200, outcome.value ?? null)
+    if (!isStream(tag)) return yield* reply(exchange, 200, outcome.value ?? null)
+    if (!exchange.hasBegun()) exchange.begin(200, LINES)
+    exchange.end()
   })
 
 const call = (
@@ -48,8 +49,7 @@ const call = (
   Effect.callback((resume) => {
     let invalid: Fault | undefined
     let outcome: Fault | { readonly value: unknown } = { value: undefined }
-    const streams = isStream(tag)
-    if (streams) exchange.keepAlive(200, LINES, "\n")
+    if (isStream(tag)) exchange.keepAlive(200, LINES, "\n")
     const { leave } = calls.enter(
       {
         invalid: (message) => {
@@ -60,7 +60,7 @@ const call = (
             if (!exchange.hasBegun()) exchange.begin(200, LINES)
             return exchange.write(message.values.map(json).join(""))
           }
-          if (message._tag === "Exit") outcome = invalid ?? outcomeOf(message.exit, streams)
+          if (message._tag === "Exit") outcome = invalid ?? outcomeOf(message.exit)
           else if (message._tag === "Defect") outcome = invalid ?? fault(500, "Defect", String(message.defect))
           return Effect.void
         },
@@ -71,11 +71,8 @@ const call = (
     return Effect.sync(leave)
   })
 
-const outcomeOf = (
-  exit: RpcMessage.ResponseExitEncoded["exit"],
-  streams: boolean
-): Fault | { readonly value: unknown } => {
-  if (exit._tag === "Success") return { value: streams ? undefined : exit.value }
+const outcomeOf = (exit: RpcMessage.ResponseExitEncoded["exit"]): Fault | { readonly value: unknown } => {
+  if (exit._tag === "Success") return { value: exit.value }
   for (const reason of exit.cause) {
     if (reason._tag !== "Fail") continue
     const error = reason.error as { readonly _tag?: string; readonly message?: string }
