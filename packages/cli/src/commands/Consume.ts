@@ -7,16 +7,16 @@ import { randomUUID } from "node:crypto"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import { type ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
+import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { groupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import { GroupMember } from "@chronik-effect/server/client/kafka/GroupMember.ts"
-import type { StartAt } from "@chronik-effect/server/client/kafka/TopicReader.ts"
+import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import { firstOffset, type StartAt } from "@chronik-effect/server/client/kafka/TopicReader.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
-import { endOffset, fetchFrom, ISOLATION_LEVELS, type Source, startOffset } from "./ConsumeFetch.ts"
 import { resolveEpochMs, startOf } from "./ConsumeStart.ts"
 import { switched } from "./Flags.ts"
 import { templateOf } from "./RecordFormat.ts"
@@ -25,11 +25,17 @@ import { withClient } from "./WithClient.ts"
 
 /** The longest that a fetch waits on one partition while the others wait for their turn. */
 const WAIT_MS = 100
+const FETCH_BYTES = 4 * 1024 * 1024
+/** The index of each name is its value in Kafka's protocol. */
+const ISOLATION_LEVELS = ["read_uncommitted", "read_committed"] as const
 
 const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flags.get(name)?.[0]
 
 /** The state of a `consume` run. */
-interface Reading extends Source {
+interface Reading {
+  readonly client: KafkaClient
+  readonly topic: string
+  readonly isolationLevel: number
   readonly form: OutputForm
   /** The next offset of each partition that is being read. */
   readonly positions: Map<number, number>
@@ -45,9 +51,12 @@ const look = (
   maxWaitMs: number
 ): Effect.Effect<boolean, ClientError | CliFailure> =>
   Effect.gen(function* () {
-    const { topic, positions } = reading
+    const { client, topic, isolationLevel, positions } = reading
     const offset = positions.get(partition)!
-    const fetched = yield* fetchFrom(reading, partition, offset, maxWaitMs)
+    const from = { topic, partition, offset, maxBytes: FETCH_BYTES, minBytes: 1, maxWaitMs, isolationLevel }
+    const fetched = yield* client.atLeader(topic, partition, (connection) =>
+      Effect.flatMap(client.placement(topic), ({ topicId }) => fetchOnce(connection, { ...from, topicId }))
+    )
     const end = reading.ends?.get(partition) ?? Number.POSITIVE_INFINITY
     const records: Array<ReadRecord> = []
     const next = visitBatches(fetched, offset, (bytes, pos) => {
@@ -98,7 +107,7 @@ const alone = (reading: Reading): Effect.Effect<void, ClientError | CliFailure> 
 
 const inGroup = (reading: Reading, groupId: string, start: StartAt, follow: boolean) =>
   Effect.gen(function* () {
-    const { client, topic, positions } = reading
+    const { client, topic, isolationLevel, positions } = reading
     const member = new GroupMember(client, groupId, randomUUID(), topic)
     const commit = (partitions: Iterable<number>) =>
       member.commit(
@@ -129,7 +138,10 @@ const inGroup = (reading: Reading, groupId: string, start: StartAt, follow: bool
             const committed = yield* groupOffsets(client, groupId)
             for (const partition of fresh) {
               const known = committed.find((one) => one.topic === topic && one.partition === partition)
-              positions.set(partition, known?.offset ?? (yield* startOffset(reading, partition, start)))
+              positions.set(
+                partition,
+                known?.offset ?? (yield* firstOffset(client, topic, partition, start, isolationLevel))
+              )
             }
           }
           joined ||= assigned.size > 0
@@ -197,17 +209,29 @@ export async function consume(parsed: Parsed): Promise<number> {
           )
         }
         const read = only === undefined ? numbers : [only]
-        const source: Source = { client, topic, isolationLevel: ISOLATION_LEVELS.indexOf(level) }
+        const isolationLevel = ISOLATION_LEVELS.indexOf(level)
         const needsEnds = !follow || from._tag === "Offset"
         const ends = new Map(
           yield* Effect.forEach(needsEnds ? read : [], (partition) =>
-            Effect.map(endOffset(source, partition), (end) => [partition, end] as const)
+            Effect.map(
+              Admin.listOffset(client, topic, partition, Admin.LATEST, isolationLevel),
+              (end) => [partition, end] as const
+            )
           )
         )
         const start = resolveEpochMs(from, ends.values())
-        const reading: Reading = { ...source, form, positions: new Map(), ends: follow ? undefined : ends, left }
+        const reading: Reading = {
+          client,
+          topic,
+          isolationLevel,
+          form,
+          positions: new Map(),
+          ends: follow ? undefined : ends,
+          left
+        }
         if (groupId !== undefined) return yield* inGroup(reading, groupId, start, follow)
-        for (const partition of read) reading.positions.set(partition, yield* startOffset(reading, partition, start))
+        for (const partition of read)
+          reading.positions.set(partition, yield* firstOffset(client, topic, partition, start, isolationLevel))
         return yield* alone(reading)
       }),
     [topic]

@@ -28,6 +28,8 @@ export interface FetchFrom {
   readonly maxBytes: number
   readonly minBytes: number
   readonly maxWaitMs: number
+  /** Kafka's isolation level. Default: 1 (read_committed). */
+  readonly isolationLevel?: number
 }
 
 /** The data of one partition in a Fetch response. */
@@ -59,7 +61,7 @@ export const fetchOnce = (connection: Connection, from: FetchFrom): Effect.Effec
         maxWaitMs: from.maxWaitMs,
         minBytes: from.minBytes,
         maxBytes: from.maxBytes,
-        isolationLevel: READ_COMMITTED,
+        isolationLevel: from.isolationLevel ?? READ_COMMITTED,
         topics: [
           {
             topic: from.topic,

@@ -21,16 +21,18 @@ export type StartAt =
   /** A number of records before the end. */
   | { readonly _tag: "Last"; readonly count: number }
 
-/** Returns the offset to start at, clamped to the partition's log. */
+/** Returns the offset to start at, clamped to the offsets that are readable at the isolation level. */
 export const firstOffset = (
   client: KafkaClient,
   topic: string,
   partition: number,
-  start: StartAt
+  start: StartAt,
+  isolationLevel: number = READ_COMMITTED
 ): Effect.Effect<number, ClientError> =>
   Effect.gen(function* () {
     const at = (timestamp: number) => Admin.listOffset(client, topic, partition, timestamp)
-    const [first, end] = [yield* at(Admin.EARLIEST), yield* Admin.readableEnd(client, topic, partition)]
+    const first = yield* at(Admin.EARLIEST)
+    const end = yield* Admin.listOffset(client, topic, partition, Admin.LATEST, isolationLevel)
     if (start._tag === "Offset") return Math.min(end, Math.max(first, start.offset))
     if (start._tag === "Last") return Math.max(first, end - start.count)
     const found = yield* at(start.timestampMs)
