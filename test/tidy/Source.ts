@@ -33,13 +33,13 @@ export interface Source {
   readonly functions: ReadonlyArray<LongFunction>
 }
 
-type Node = { readonly type: string; readonly start: number; readonly end: number } & Record<string, unknown>
+export type Node = { readonly type: string; readonly start: number; readonly end: number } & Record<string, unknown>
 
 const isNode = (value: unknown): value is Node =>
   typeof value === "object" && value !== null && typeof (value as { type?: unknown }).type === "string"
 
 /** Every node under `node`, with the node above it. */
-function* walk(node: Node, parent: Node | undefined): Generator<readonly [Node, Node | undefined]> {
+export function* walk(node: Node, parent: Node | undefined): Generator<readonly [Node, Node | undefined]> {
   yield [node, parent]
   for (const value of Object.values(node)) {
     if (isNode(value)) yield* walk(value, node)

@@ -32,7 +32,7 @@ export const group: Command = {
       name: "reset",
       doc: "Reset a group's committed offsets",
       notes: [
-        "Stop the group's consumers first. Specify the new offsets with one --to-* flag or with --shift-by. To set offsets for a group that does not exist yet, specify --topic."
+        "Stop the group's consumers first. Specify the new offsets with one of --to-earliest, --to-latest, --to-offset, --to-datetime and --shift-by. To set offsets for a group that does not exist yet, specify --topic."
       ],
       arguments: [GROUP],
       flags: [

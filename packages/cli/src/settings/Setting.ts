@@ -158,7 +158,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "listener",
     value: "NAME=HOST:PORT",
-    doc: "Named listener to use instead of --kafka-port. Append ,protocol=SASL_SSL to set its security protocol, or ,advertised=HOST:PORT to set its advertised address",
+    doc: "Named listener to use instead of --kafka-port. Options follow after commas: protocol=SASL_SSL sets the security protocol, and advertised=HOST:PORT sets the advertised address",
     repeated: true,
     show: ({ listeners }) => (listeners ?? []).map(listenerText).join(","),
     read: (text, where, draft) => {
@@ -277,7 +277,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-port",
     value: "PORT",
-    doc: "HTTP port for the web console, traces, metrics and health checks; 0 picks a free port, off disables it",
+    doc: 'HTTP port for the web console, traces, metrics and health checks; 0 picks a free port, and "off" disables it',
     fallback: String(DEFAULT_ADMIN.port),
     show: ({ admin = DEFAULT_ADMIN }) => (admin === "off" ? admin : String(admin.port)),
     read: (text, where, draft) => {

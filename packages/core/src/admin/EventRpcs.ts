@@ -4,16 +4,19 @@ import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
 
 /**
- * The event kinds of this release, each with its fields. Newer nodes may send other kinds; a client can still show
- * their `text`.
+ * Each event has one of these kinds, and the fields in parentheses. Newer nodes may send other kinds; a client can
+ * still show their `text`.
  *
- * - `leader-changed`: `topic`, `partition`, `subject` (the new leader, or -1 for none)
- * - `rebalanced`: `group`
- * - `slow-request`: `api`, `durationMs`; at most one per second
- * - `fiber-restarted`, `fiber-gave-up`: `fiber`
- * - `node-started`, `node-lost`, `node-back`, `node-removed`: `subject`
- * - `problem`, `problem-cleared`: `subject`, and `topic` and `partition` for a problem of one replica
- * - `missed`: the reader was too slow, and events were dropped at this point
+ * - `leader-changed`: a partition has a new leader (`topic`, `partition`, and `subject`, which is the new leader or -1
+ *   for none). If many partitions change at once, one event without `topic` and `partition` summarizes them.
+ * - `rebalanced`: a consumer group has rebalanced (`group`).
+ * - `slow-request`: a request was slow (`api`, `durationMs`). At most one is reported per second.
+ * - `fiber-restarted`, `fiber-gave-up`: a fiber failed and was restarted, or is no longer restarted (`fiber`).
+ * - `node-started`, `node-lost`, `node-back`, `node-removed`: a node started, went down, is up again, or was removed
+ *   from the cluster (`subject`).
+ * - `problem`, `problem-cleared`: a node reported or cleared a problem (`subject`; also `topic` and `partition` if the
+ *   problem affects one replica).
+ * - `missed`: the reader was too slow, and events were dropped at this point.
  */
 export const EVENT_KINDS = [
   "leader-changed",

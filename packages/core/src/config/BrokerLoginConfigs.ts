@@ -15,8 +15,8 @@ export const LOGIN_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "sasl.jaas.config",
     "password",
     null,
-    "Static PLAIN users that are not stored in the cluster, in the JAAS format that Kafka uses: ... required " +
-      'user_alice="secret";',
+    "Static PLAIN users that are not stored in the cluster, in Kafka's JAAS format. Each user is an option of " +
+      'PlainLoginModule, such as user_alice="secret".',
     { mutability: "per-broker" }
   ),
   define(

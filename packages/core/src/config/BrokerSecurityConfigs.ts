@@ -19,7 +19,7 @@ export const SECURITY_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "authorizer.class.name",
     "string",
     "",
-    "The authorizer. Set to standard to enforce ACLs as Kafka's StandardAuthorizer does. If empty, all clients " +
+    `The authorizer. Set to "standard" to enforce ACLs as Kafka's StandardAuthorizer does. If empty, all clients ` +
       "can perform all operations.",
     { values: AUTHORIZERS }
   ),

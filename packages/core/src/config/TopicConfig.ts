@@ -59,8 +59,8 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     "list",
     "delete",
     ["log.cleanup.policy"],
-    "How old records are cleaned up. delete removes whole segments that exceed the retention limits, and " +
-      "compact keeps the latest record for each key. The two can be combined.",
+    'The cleanup policy for old records. "delete" removes whole segments that exceed the retention limits, and ' +
+      '"compact" keeps the latest record for each key. The two can be combined.',
     { values: ["compact", "delete"] }
   ),
   topic(
@@ -227,7 +227,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "string",
     "producer",
     ["compression.type"],
-    "The compression codec for stored batches. The value producer keeps the codec that the producer used.",
+    'The compression codec for stored batches. The value "producer" keeps the codec that the producer used.',
     { values: ["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"] }
   ),
   topic(

@@ -55,7 +55,7 @@ export const filesMetrics = (page: MetricPage, settler: SettlerStats, cleaner: C
   page.counter("chronik_settled_bytes_total", "Bytes flushed from the WAL to segment files.", settler.settledBytes)
   page.counter(
     "chronik_carried_bytes_total",
-    "Bytes relocated to the head of the WAL because they were too few to flush to segment files.",
+    "Bytes relocated to the head of the WAL because their partition had too little data to flush to a segment file.",
     settler.carriedBytes
   )
   page.counter("chronik_compaction_read_bytes_total", "Bytes read by log compaction.", cleaner.bytesRead)

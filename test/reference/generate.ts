@@ -1,0 +1,11 @@
+/** `npm run docs`: writes the pages in `docs/reference` from the code. */
+import { mkdirSync, writeFileSync } from "node:fs"
+import { dirname, join } from "node:path"
+import { REPOSITORY } from "../tidy/Documents.ts"
+import { REFERENCE_PAGES } from "./pages.ts"
+
+for (const [path, render] of REFERENCE_PAGES) {
+  mkdirSync(dirname(join(REPOSITORY, path)), { recursive: true })
+  writeFileSync(join(REPOSITORY, path), render())
+  console.log(`Wrote ${path}`)
+}

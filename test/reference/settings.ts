@@ -1,0 +1,162 @@
+/** Renders the settings reference: node settings, environment variables, and Kafka's broker, topic and group configs. */
+import { BROKER_CONFIGS, CLUSTER_DEFAULTS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
+import { ALONE, type ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
+import { MOVE_RATES } from "@chronik-effect/core/config/MoveRate.ts"
+import { isAboutSecurity, isStoreKey } from "@chronik-effect/core/config/SettingRule.ts"
+import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import { commandsOf } from "../../packages/cli/src/args/Command.ts"
+import { ROOT } from "../../packages/cli/src/Commands.ts"
+import { SETTINGS, variableOf } from "../../packages/cli/src/settings/Setting.ts"
+import { flagDefault, flagDescription, flagNames } from "./commands.ts"
+import { block, code, codes, page, prose, sentence, table } from "./markdown.ts"
+
+/** Variables that have no flag. A test checks that the page names every variable that the source reads. */
+const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: string]> = [
+  ["CHRONIK_BROKER_*", "A [broker config](#broker-configs), in upper case and with underscores instead of dots."],
+  [
+    "CHRONIK_ADMIN_KEY",
+    "The admin token itself, for the admin client and for commands that connect to the admin port."
+  ],
+  [
+    "KAFKA_* KAFKA_CFG_*",
+    "Broker configs in the form that Kafka's container images use. Applied only with `--kafka-env`."
+  ],
+  ["OTEL_EXPORTER_OTLP_ENDPOINT", "The URL of an OpenTelemetry collector. `--otlp-url` overrides it."],
+  ["OTEL_EXPORTER_OTLP_HEADERS", "HTTP headers for the collector, as `key=value,key=value`."],
+  ["OTEL_EXPORTER_OTLP_PROTOCOL", "`http/json` (the default) or `http/protobuf`. gRPC is not supported."],
+  ["OTEL_EXPORTER_OTLP_COMPRESSION", "`gzip` or `none` (the default)."],
+  ["OTEL_EXPORTER_OTLP_TIMEOUT", "The timeout of an export in milliseconds. Default: 10,000."],
+  [
+    "OTEL_EXPORTER_OTLP_TRACES_* OTEL_EXPORTER_OTLP_METRICS_*",
+    "The five options above, for only traces or only metrics."
+  ],
+  ["OTEL_TRACES_EXPORTER OTEL_METRICS_EXPORTER", "A value without `otlp`, such as `none`, disables that export."],
+  [
+    "OTEL_BSP_SCHEDULE_DELAY OTEL_METRIC_EXPORT_INTERVAL",
+    "Milliseconds between exports of traces and of metrics, respectively. Default: 5,000."
+  ],
+  [
+    "OTEL_SERVICE_NAME OTEL_RESOURCE_ATTRIBUTES",
+    "The service name and further resource attributes of the exported data."
+  ],
+  ["OTEL_SDK_DISABLED", "If `true`, the endpoint variables are ignored. `--otlp-url` still applies."],
+  [
+    "NO_COLOR FORCE_COLOR TERM",
+    "Colors are used on a terminal unless `TERM` is `dumb`. `FORCE_COLOR` turns them on, and `NO_COLOR` turns them off."
+  ],
+  ["HOME USERPROFILE", "The home directory, for `~` in paths and for generated admin tokens."],
+  [
+    "UV_THREADPOOL_SIZE",
+    "The size of Node's thread pool, which runs fsync calls. `serve` sets it to 16 if it is unset."
+  ],
+  ["NODE_EXTRA_CA_CERTS", "A PEM file with additional CAs for Node to trust, such as the CA of a collector."],
+  [
+    "NODE_COMPILE_CACHE NODE_DISABLE_COMPILE_CACHE",
+    "Moves or disables Node's compile cache. By default, it is in a private folder in the temporary directory."
+  ]
+]
+
+function flagVariables(): ReadonlyArray<ReadonlyArray<string>> {
+  const flags = [...commandsOf(ROOT)].flatMap(([, command]) => command.flags)
+  const names = new Map(
+    flags.flatMap(({ variable, name }) => (variable === undefined ? [] : [[variable, name] as const]))
+  )
+  return Array.from(names, ([variable, name]) => [code(variable), `Same as \`--${name}\`.`])
+}
+
+const valueText = (value: string | null): string => (value === null ? "unset" : value === "" ? "empty" : code(value))
+
+function defaultText({ name, default: value }: ConfigDefinition): string {
+  const inCluster = CLUSTER_DEFAULTS.get(name)
+  return valueText(value) + (inCluster === undefined ? "" : ` (${code(inCluster)} in a cluster)`)
+}
+
+function description({ documentation, values, min, max }: ConfigDefinition): string {
+  const text = documentation.startsWith(ALONE) ? `${documentation.slice(ALONE.length)} ${ALONE.trim()}` : documentation
+  const choices = values === undefined ? "" : ` Values: ${values.map(valueText).join(", ")}.`
+  return `${sentence(text)}${choices}${min === undefined ? "" : ` Minimum: ${min}.`}${max === undefined ? "" : ` Maximum: ${max}.`}`
+}
+
+const NO_EFFECT = /^Accepted for compatibility with Kafka's tools[^.]*\. ?/
+
+/** Returns a possibly empty note if the config has no effect, or if it is only the default for such a topic config. */
+function noEffectNote({ name, documentation }: ConfigDefinition): string | undefined {
+  const topicConfig = [...TOPIC_CONFIGS.values()].find(({ synonyms }) => synonyms.some((one) => one.name === name))
+  return [documentation, topicConfig?.documentation ?? ""].find((text) => NO_EFFECT.test(text))?.replace(NO_EFFECT, "")
+}
+
+/** Returns the table of the configs that have an effect, and the list of those that have none. */
+function configs(
+  definitions: ReadonlyMap<string, ConfigDefinition>,
+  column: string,
+  cell: (definition: ConfigDefinition) => string
+): ReadonlyArray<string> {
+  const rows: Array<ReadonlyArray<string>> = []
+  const namesByNote = new Map<string, ReadonlyArray<string>>()
+  for (const one of definitions.values()) {
+    const note = noEffectNote(one)
+    if (note === undefined) rows.push([code(one.name), one.type, defaultText(one), cell(one), description(one)])
+    else namesByNote.set(note, [...(namesByNote.get(note) ?? []), one.name])
+  }
+  const items = Array.from(namesByNote, ([note, names]) => `- ${codes(names)}. ${prose(note)}`.trim())
+  return [
+    table(["Config", "Type", "Default", column, "Description"], rows),
+    items.length === 0 ? "" : "These configs are accepted for compatibility with Kafka's tools, but have no effect:",
+    items.join("\n")
+  ]
+}
+
+const DYNAMIC = { "read-only": "no", "per-broker": "per broker", "cluster-wide": "yes" } as const
+
+/** Security configs report Kafka's mutability, but `runTimeProblem` only allows changes to key stores and trust stores. */
+function dynamic({ name, mutability }: ConfigDefinition): string {
+  if (mutability === "read-only" || !isAboutSecurity(name)) return DYNAMIC[mutability]
+  return isStoreKey(name) ? "per listener" : "no"
+}
+
+const brokerDefaults = ({ synonyms }: ConfigDefinition): string => codes(synonyms.map(({ name }) => name))
+
+export const settingsPage = (): string =>
+  page(
+    "Settings reference",
+    "This page lists the [node settings](#node-settings), the [other environment variables](#other-environment-variables), and Kafka's [broker](#broker-configs), [topic](#topic-configs) and [group](#group-configs) configs.",
+    "## Node settings",
+    "`serve` reads each setting from a flag, an environment variable, or the TOML file given with `--config`, in that order of precedence. An empty variable counts as unset. `config print` shows the effective values and their sources.",
+    table(
+      ["Flag", "Environment variable", "TOML key", "Default", "Description"],
+      SETTINGS.map((one) => [
+        flagNames(one),
+        code(variableOf(one.name)),
+        code(one.name),
+        flagDefault(one),
+        flagDescription(one)
+      ])
+    ),
+    "In an environment variable, separate the values of a repeatable setting with commas.",
+    "## Other environment variables",
+    table(
+      ["Variable", "Description"],
+      [...flagVariables(), ...OTHER_VARIABLES.map(([names, text]) => [codes(names.split(" ")), text])]
+    ),
+    "## Broker configs",
+    "Broker configs use Kafka's names. Set one at startup with `--set`, with a `CHRONIK_BROKER_*` variable, or in the `[broker]` table of the TOML file. At startup, durations and sizes may have a unit, such as `7d` or `1GB`.",
+    block(
+      "sh",
+      "npx chronik-effect serve --set log.retention.ms=7d\nCHRONIK_BROKER_LOG_RETENTION_MS=7d npx chronik-effect serve"
+    ),
+    "For `node.id` and `broker.id`, use `--node-id` instead of `--set`. For `log.dir` and `log.dirs`, use `--data-dir`. Passwords cannot be passed with `--set`.",
+    'The Dynamic column says whether [`config alter`](commands.md#config-alter) can change a config without a restart. "Yes" means that you can change it for one broker or for all brokers. "Per listener" means that you must give a broker ID and prefix the name with `listener.name.<listener>.`, as in `listener.name.ssl.ssl.keystore.location`.',
+    ...configs(BROKER_CONFIGS, "Dynamic", dynamic),
+    "### Reassignment throttles",
+    "These broker configs can be set only with `config alter`, not at startup.",
+    ...configs(MOVE_RATES, "Dynamic", dynamic),
+    "### Secrets in files and variables",
+    "A broker also accepts Kafka's `config.providers` keys, which resolve placeholders for environment variables, files and directories, and `java.security.auth.login.config`, the path of a JAAS file. See [Coming from Kafka](../coming-from-kafka.md).",
+    "## Topic configs",
+    "All topic configs are dynamic. Set them when you create a topic, or later with `config alter`. If a topic does not set a config, the first broker config in its row that is set supplies the value.",
+    ...configs(TOPIC_CONFIGS, "Broker config", brokerDefaults),
+    "## Group configs",
+    "Group configs apply to groups that use the consumer protocol (KIP-848). All of them are dynamic: set them with `config alter`. If a group does not set a config, the broker config in its row supplies the value.",
+    ...configs(GROUP_CONFIGS, "Broker config", brokerDefaults)
+  )
