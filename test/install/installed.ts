@@ -6,7 +6,7 @@
  * anything is off. `npm run smoke` is the short form, without a registry.
  */
 import { deepStrictEqual } from "node:assert"
-import { cpSync, readdirSync } from "node:fs"
+import { cpSync, existsSync, readdirSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { emptyProject, type Ground, makeGround, npmInstall, REPOSITORY, removeGround, run, serve } from "./Ground.ts"
 import { runImage } from "./image.ts"
@@ -72,11 +72,25 @@ async function fromGit(ground: Ground): Promise<void> {
   await onEachNode(ground, cwd, "git")
 }
 
+/** The README and the program's messages point to these files. */
+function includesDocumentation(cwd: string): void {
+  const beganMs = performance.now()
+  const files = ["docs", "monitoring", "deploy"].flatMap((folder) =>
+    readdirSync(join(REPOSITORY, folder), { recursive: true, encoding: "utf8" }).map((name) => join(folder, name))
+  )
+  const missing = ["CHANGELOG.md", ...files].filter(
+    (file) => !existsSync(join(cwd, "node_modules/chronik-effect", file))
+  )
+  deepStrictEqual(missing, [], "the package includes the documentation and the monitoring and deployment files")
+  pass("the package includes docs/, monitoring/ and deploy/", beganMs)
+}
+
 async function fromFile(ground: Ground, packed: string): Promise<void> {
   const beganMs = performance.now()
   const cwd = emptyProject(join(ground.folder, "file"))
   await npmInstall(cwd, ground.nodes.get(OLDEST), packed)
   pass("npm install chronik-effect-….tgz", beganMs)
+  includesDocumentation(cwd)
   await onEachNode(ground, cwd, "the packed file")
 }
 
