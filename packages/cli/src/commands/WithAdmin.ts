@@ -31,7 +31,7 @@ const keyOf = (parsed: Parsed): string | undefined => {
   try {
     return readFileSync(file, "utf8").trim()
   } catch (cause) {
-    throw usage(`Cannot read the admin token: ${cause instanceof Error ? cause.message : cause}.`)
+    throw usage(`Cannot read the admin key: ${cause instanceof Error ? cause.message : cause}.`)
   }
 }
 
@@ -82,7 +82,9 @@ const sentence = ({ _tag, message }: AdminError, address: string): string => {
       "it with --admin."
     )
   }
-  return _tag === "Unauthorized" ? `${message} Pass the token file with --admin-key-file.` : message
+  return _tag === "Unauthorized" && !message.includes("--admin-key-file")
+    ? `${message} Pass the key file with --admin-key-file.`
+    : message
 }
 
 /** Parses a duration flag such as `30s` or `5m` into milliseconds. */
