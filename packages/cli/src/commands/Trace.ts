@@ -19,9 +19,12 @@ const everyNode = async ({ admin, at }: AdminTarget, alone: boolean): Promise<Re
   const answers = await Promise.all(
     others.map(async ({ node, admin: address }) => {
       const other = at(address!)
-      const { node: found } = await other.status().catch(() => ({ node: -1 }))
-      if (found === node) return [other]
-      process.stderr.write(`Cannot reach node ${node} at ${address}, so its requests are not shown.\n`)
+      const problem = await other.status().then(
+        (status) => (status.node === node ? undefined : `Node ${status.node} responds at that address.`),
+        (error: Error) => error.message
+      )
+      if (problem === undefined) return [other]
+      process.stderr.write(`The requests of node ${node} (${address}) are not shown. ${problem}\n`)
       return []
     })
   )

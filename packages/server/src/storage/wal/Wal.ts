@@ -10,7 +10,7 @@
  * lies entirely within one 16 MiB chunk of the ring, which mirrors the last 48 to 64 MiB of the WAL.
  *
  * **Failure** A failed write or sync is never retried. Everything in flight and everything later fails,
- * `WalEvents.failed` is called once, and the node must exit (rules 5 and 34).
+ * `WalEvents.failed` is called once, and the node must exit (rule 34).
  *
  * **Scope** The WAL knows nothing about partitions, offset order or leaders. It reads a batch only to check its CRC
  * during recovery.
