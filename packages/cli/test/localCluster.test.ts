@@ -67,7 +67,7 @@ describe("with cluster dev running", { timeout: PATIENCE_MS }, () => {
     writeFileSync(join(folder, "token"), "of-another-node")
     expect(await commandLine("trace", "--admin-key-file", join(folder, "token"))).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining("the token was not sent")
+      stderr: expect.stringContaining("the key was not sent")
     })
   })
 
