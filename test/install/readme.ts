@@ -40,7 +40,8 @@ const accepts = (): Promise<boolean> =>
 
 /** Runs all blocks in `cwd`, with `node` first in the path, and returns their count. The package stays installed there. */
 export async function runReadme(cwd: string, node: string): Promise<number> {
-  if (await accepts()) throw new Error(`Port ${PORT} is in use, and the README needs it: stop the program that listens on it.`)
+  if (await accepts())
+    throw new Error(`Port ${PORT} is in use, and the README needs it: stop the program that listens on it.`)
   const home = join(cwd, "../home")
   const checkout = join(home, "chronik-effect")
   mkdirSync(home)
