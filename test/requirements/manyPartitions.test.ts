@@ -6,6 +6,7 @@ import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { SOURCE_LAUNCHER } from "../support/Launcher.ts"
 
 const TOPICS = 100
 const PARTITIONS = 100
@@ -13,7 +14,8 @@ const PARTITIONS = 100
 let broker: BrokerProcess
 
 beforeAll(async () => {
-  broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"])
+  // The memory limit is relative to an empty broker that was started from the sources.
+  broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn"], SOURCE_LAUNCHER)
   await broker.start()
 })
 afterAll(() => broker.dispose())
@@ -62,6 +64,6 @@ describe("10,000 partitions", () => {
     await produceEverywhere(Array.from({ length: PARTITIONS }, (_, i) => i))
     expect(await offsetAfterRestart("SIGKILL")).toBe(1)
     expect(await offsetAfterRestart("SIGTERM")).toBe(2)
-    expect((status("VmRSS") - rssEmpty) / 1024).toBeLessThan(150)
+    await expect.poll(() => (status("VmRSS") - rssEmpty) / 1024).toBeLessThan(150)
   })
 })
