@@ -1,8 +1,7 @@
 import { readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
 import { SCENES } from "../server/scenes/all.ts"
-import { BEGIN, EMPTY_DOCUMENT, END, placeTable } from "./Document.ts"
-import { isGood, renderResult, renderTable, tryMutation } from "./Harness.ts"
+import { isGood, renderResult, tryMutation } from "./Harness.ts"
 import { type Mutation, mutate, mutationProblems, ROOT } from "./Mutation.ts"
 import { SERVER_MUTATIONS } from "./mutations/server.ts"
 import { MUTATIONS } from "./mutations.ts"
@@ -28,7 +27,7 @@ describe("a mutation", () => {
     expect(result.seeds).toBeLessThanOrEqual(hasty.seedsMax)
     expect(isGood(result)).toBe(true)
     expect(readFileSync(ROOT + hasty.file, "utf8")).toBe(before)
-    expect(renderTable([result])).toContain(`| ${result.seeds} | 40 | acknowledged values survive |`)
+    expect(renderResult(result)).toContain(`found by seed ${result.seeds} of 40: acknowledged values survive`)
   })
 
   it("is named as an assertion where the machine itself sees it", async () => {
@@ -39,7 +38,7 @@ describe("a mutation", () => {
     }
     const result = await tryMutation(WORLD, impossible)
     expect([result.seeds, result.seenBy]).toEqual([1, "assertion: a timer must come from this clock"])
-    expect(renderTable([result])).toContain("the machine itself: a timer must come from this clock")
+    expect(renderResult(result)).toContain("assertion: a timer must come from this clock")
   })
 
   it("that changes nothing that matters is not found", async () => {
@@ -85,15 +84,5 @@ describe("the list", () => {
   it("names scenes that there are", () => {
     const named = SERVER_MUTATIONS.flatMap(({ scene }) => (scene === undefined ? [] : [scene]))
     expect(named.filter((scene) => !SCENES.some(({ name }) => name === scene))).toEqual([])
-  })
-})
-
-describe("the document", () => {
-  it("gets its table between the markers, again and again", () => {
-    const once = placeTable(`before\n${BEGIN}\nold\n${END}\nafter`, "| new |")
-    expect(once).toBe(`before\n${BEGIN}\n| new |\n${END}\nafter`)
-    expect(placeTable(once, "| new |")).toBe(once)
-    expect(placeTable(EMPTY_DOCUMENT, "t")).toContain(`${BEGIN}\nt\n${END}`)
-    expect(() => placeTable("no markers", "t")).toThrow("must hold")
   })
 })

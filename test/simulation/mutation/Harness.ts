@@ -4,7 +4,7 @@
  * found something else.
  */
 import { hunt } from "../hunt/Hunt.ts"
-import { ASSERTION, type Job } from "../hunt/Jobs.ts"
+import type { Job } from "../hunt/Jobs.ts"
 import type { RunResult } from "../kernel/RunResult.ts"
 import { MUTATION_VARIABLE, type Mutation, mutationProblems } from "./Mutation.ts"
 import { SCENARIOS } from "./ScenarioWorld.ts"
@@ -116,16 +116,3 @@ export const renderResult = ({ mutation, seeds, seenBy, unsound }: MutationResul
   if (unsound) return `${mutation.name}: UNSOUND: seed ${seeds} fails without it too`
   return `${mutation.name}: found by seed ${seeds} of ${mutation.seedsMax}: ${seenBy}`
 }
-
-const cell = (text: string): string => text.replaceAll("|", "\\|")
-
-/** Markdown. */
-export const renderTable = (results: ReadonlyArray<MutationResult>): string =>
-  [
-    "| planted bug | rule | seeds needed | allowed | seen by |",
-    "|---|---|---:|---:|---|",
-    ...results.map(({ mutation, seeds, seenBy }) => {
-      const by = seenBy.startsWith(ASSERTION) ? `the machine itself: ${seenBy.slice(ASSERTION.length)}` : seenBy
-      return `| ${cell(mutation.name)} | ${cell(mutation.rule)} | ${seeds ?? "**not found**"} | ${mutation.seedsMax} | ${cell(by)} |`
-    })
-  ].join("\n")

@@ -5,20 +5,15 @@
  *   npm run simulate:mutations -- [--server] [--only name] [--quarter 0..3] [--processes 2]
  *
  * A mutation's name decides its quarter, so adding or removing one does not change which others CI runs.
- * A run of the whole list updates the table in docs/internals/simulation.md.
  */
-import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { availableParallelism } from "node:os"
 import { parseArgs } from "node:util"
 import { crc32 } from "node:zlib"
 import { DEFAULT_WORLD, SERVER_WORLD } from "../hunt/Jobs.ts"
-import { EMPTY_DOCUMENT, placeTable } from "./Document.ts"
-import { isGood, renderResult, renderTable, tryMutations } from "./Harness.ts"
-import { ROOT } from "./Mutation.ts"
+import { isGood, renderResult, tryMutations } from "./Harness.ts"
 import { SERVER_MUTATIONS } from "./mutations/server.ts"
 import { MUTATIONS } from "./mutations.ts"
 
-const DOCUMENT = `${ROOT}docs/internals/simulation.md`
 const QUARTERS = 4
 
 const { values } = parseArgs({
@@ -52,10 +47,6 @@ const results = await tryMutations(
   (result) => console.log(renderResult(result))
 )
 const bad = results.filter((result) => !isGood(result))
-if (chosen.length === all.length) {
-  const document = existsSync(DOCUMENT) ? readFileSync(DOCUMENT, "utf8") : EMPTY_DOCUMENT
-  writeFileSync(DOCUMENT, placeTable(document, renderTable(results), values.server ? "server mutations" : undefined))
-}
 const seconds = (performance.now() - startedMs) / 1_000
 console.log(`${results.length} mutations, ${bad.length} undetected or unsound, ${seconds.toFixed(1)} s`)
 process.exitCode = bad.length > 0 ? 1 : 0

@@ -34,7 +34,7 @@ export const acceptedSocket = (end: End, remoteAddress: string, remotePort: numb
   pauseReading: () => end.pause(),
   resumeReading: () => end.resume(),
   endWriting: () => end.finish(),
-  destroy: () => end.close("it was closed here")
+  destroy: () => end.close("it was closed locally")
 })
 
 /** A socket that this process opened: what comes is fresh memory. */
@@ -53,6 +53,6 @@ export const openedSocket = (end: End, handlers: ClientSocketHandlers): ClientSo
       if (parts.length === 0 && sent !== undefined) end.write(NOTHING, sent)
     },
     bufferedBytes: () => end.unsentBytes,
-    close: () => end.close("it was closed here")
+    close: () => end.close("it was closed locally")
   }
 }

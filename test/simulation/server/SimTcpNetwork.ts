@@ -95,7 +95,7 @@ export class SimTcpNetwork implements FaultyNetwork {
           Effect.suspend(() => {
             const key = `${process.machine}:${port}`
             if (this.#bound.has(key)) {
-              const message = `Cannot listen on ${host}:${port}: the port is already used.`
+              const message = `Cannot listen on ${host}:${port}: the port is already in use.`
               return Effect.fail(new ListenError({ code: "EADDRINUSE", host, port, message }))
             }
             const early: Array<NetSocket> = []

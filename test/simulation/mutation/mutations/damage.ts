@@ -1,20 +1,8 @@
 /** Bugs in what happens to a replica that fails. Each has a scene of `server/scenes/damage.ts` that must see it. */
-import type { Edit, Mutation } from "../Mutation.ts"
+import type { Mutation } from "../Mutation.ts"
+import { mutationsByScene } from "./define.ts"
 
-const seenBy =
-  (scene: string) =>
-  (name: string, file: string, find: string, replace: string, also: ReadonlyArray<Edit> = []): Mutation => ({
-    name,
-    rule: "failed replicas",
-    what: name,
-    file: `packages/${file}`,
-    find,
-    replace,
-    also,
-    seedsMax: 1,
-    sets: [],
-    scene
-  })
+const seenBy = mutationsByScene("failed replicas")
 
 const PLAN = "core/src/controller/ReassignmentPlan.ts"
 const LOG = "server/src/storage/log"

@@ -1,19 +1,8 @@
 /** Bugs in the refill of a node with a damaged data directory. Each has a scene of `server/scenes/damagedDirectories.ts` that must see it. */
 import type { Mutation } from "../Mutation.ts"
+import { mutationsByScene } from "./define.ts"
 
-const seenBy =
-  (scene: string) =>
-  (name: string, file: string, find: string, replace: string): Mutation => ({
-    name,
-    rule: "damaged directories",
-    what: name,
-    file: `packages/${file}`,
-    find,
-    replace,
-    seedsMax: 1,
-    sets: [],
-    scene
-  })
+const seenBy = mutationsByScene("damaged directories")
 
 const PLAN = "core/src/metadata/Refill.ts"
 const START = "server/src/cluster/DamagedStart.ts"

@@ -73,7 +73,7 @@ export const METADATA_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         file: "packages/core/src/controller/Reassignment.ts",
-        find: `assert(step.node !== image.leader, "a leader is never removed while it leads (rule 17)")`,
+        find: `assert(step.node !== image.leader, "the current leader must not be removed (rule 17)")`,
         replace: ""
       },
       {

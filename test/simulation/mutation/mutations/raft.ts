@@ -160,7 +160,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         file: `${RAFT}/Replication.ts`,
-        find: `assert(p.log.termAt(reached) === p.term, "what lies behind a leader's first entry must be of its term")`,
+        find: `assert(p.log.termAt(reached) === p.term, "entries after a leader's first entry must have its term")`,
         replace: ""
       }
     ],
@@ -201,7 +201,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
       },
       {
         file: `${RAFT}/Following.ts`,
-        find: `assert(matchIndex <= p.log.lastIndex, "a follower must not answer beyond its log")`,
+        find: `assert(matchIndex <= p.log.lastIndex, "a follower must not acknowledge beyond the end of its log")`,
         replace: ""
       }
     ],
@@ -313,12 +313,12 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         file: `${RAFT}/Log.ts`,
-        find: `assert(snapshot.index > this.#commitIndex, "a snapshot must not take back what is committed")`,
+        find: `assert(snapshot.index > this.#commitIndex, "a snapshot must not roll back committed entries")`,
         replace: ""
       },
       {
         file: `${RAFT}/Raft.ts`,
-        find: `assert(snapshot.index > p.handedIndex, "a snapshot must not take the state machine back")`,
+        find: `assert(snapshot.index > p.handedIndex, "a snapshot must not roll back the state machine")`,
         replace: ""
       }
     ],

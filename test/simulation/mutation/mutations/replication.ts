@@ -69,7 +69,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
       },
       {
         file: `${REPLICATION}/Follower.ts`,
-        find: `assert(comparePoints(verified, this.#acknowledged) >= 0, "an answer must not take back an earlier one")`,
+        find: `assert(comparePoints(verified, this.#acknowledged) >= 0, "an acknowledgement must not be lower than an earlier one")`,
         replace: ""
       }
     ],
@@ -159,7 +159,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         file: `${REPLICATION}/CommitQuorum.ts`,
-        find: `assert(held.byQuorum <= held.byMajority, "what a quorum holds, a majority must hold")`,
+        find: `assert(held.byQuorum <= held.byMajority, "a majority must hold everything that a quorum holds")`,
         replace: ""
       }
     ],
@@ -351,12 +351,12 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 17",
     what: "A restarted node that replays the metadata drops the log that was made after the removal it reads.",
     file: HOSTING,
-    find: "// Replayed after a restart: this removal was undone before the log that is here began.\n    if ((this.#since.get(key) ?? 0) > this.#image.offset) return",
+    find: "if ((this.#since.get(key) ?? 0) > this.#image.offset) return",
     replace: "",
     also: [
       {
         file: HOSTING,
-        find: "// A log that began or ended later than this (replayed) entry knows of: not this entry's to touch.\n    if (since > this.#image.offset) return",
+        find: "if (since > this.#image.offset) return",
         replace: ""
       }
     ],

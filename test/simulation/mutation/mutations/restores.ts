@@ -1,79 +1,70 @@
 /** Bugs around directories that went back in time, and in `cluster recover`. */
 import type { Mutation } from "../Mutation.ts"
+import { mutationsOf } from "./define.ts"
 
-const planted = (name: string, file: string, find: string, replace: string, scene: string): Mutation => ({
-  name,
-  rule: "restored snapshots",
-  what: name,
-  file: `packages/${file}`,
-  find,
-  replace,
-  seedsMax: 1,
-  sets: [],
-  scene
-})
+const mutation = mutationsOf("restored snapshots")
 
 const HEALED = "a node that is restored from a snapshot is uncounted and filled again"
 const CONFLICT = "committed records that a later leader lacks are saved and reported"
 
 export const RESTORE_MUTATIONS: ReadonlyArray<Mutation> = [
-  planted(
+  mutation(
     "the metadata leader never lowers a match index",
     "core/src/raft/Replication.ts",
     "if (m.forgot === true) peer.match",
     "if (false) peer.match",
     HEALED
   ),
-  planted(
+  mutation(
     "a replica that lost acknowledged records stays counted",
     "core/src/replication/Follower.ts",
     "if (frame.acknowledged === true)",
     "if (false)",
     HEALED
   ),
-  planted(
+  mutation(
     "a restart forgets what a bare majority committed",
     "server/src/replication/Partitions.ts",
     "inSyncReplicas < replicas",
     "false",
     CONFLICT
   ),
-  planted(
+  mutation(
     "a file of conflicting records is not synced",
     "server/src/replication/SavedFiles.ts",
     "yield* diskCallback((done) => file.datasync(done))",
     "",
     CONFLICT
   ),
-  planted(
+  mutation(
     "committed records are truncated although they could not be saved",
     "server/src/replication/SavedRecords.ts",
     "this.#saves.delete(store)\n        this.#unsaved",
     'this.#finish(save, "saved")\n        this.#unsaved',
     "committed records are not truncated while they cannot be saved"
   ),
-  planted(
+  mutation(
     "every truncation is reported as a conflict",
     "core/src/replication/Follower.ts",
     "agreed.offset < log.watermarks.highWatermark",
     "true",
     "truncated records that were not known to be committed are kept without an alarm"
   ),
-  planted(
+  mutation(
     "a node follows a cluster that has forgotten its topic",
     "server/src/cluster/LostHistory.ts",
     "if (isProof) epochOf = latestEpoch",
     "epochOf = () => -1",
     "a node whose topic the cluster has forgotten ends and keeps it"
   ),
-  planted(
+  mutation(
     "a recovered cluster keeps its ID",
     "server/src/cluster/Recovery.ts",
     "makeUuid(Uint8Array.from(random))",
     "file.clusterId",
     "the survivor of a lost majority becomes a cluster of one, and grows again"
   ),
-  planted(
+  mutation(
     "a half-recovered directory may start",
     "server/src/cluster/Recovery.ts",
     "{ ...file, recovering: true }",

@@ -3,6 +3,7 @@
 import type { Mutation } from "../Mutation.ts"
 import { DAMAGE_MUTATIONS } from "./damage.ts"
 import { DAMAGED_DIRECTORY_MUTATIONS } from "./damagedDirectories.ts"
+import { defineMutation } from "./define.ts"
 import { DISK_MUTATIONS } from "./disks.ts"
 import { SERVER_MOVE_MUTATIONS } from "./moves.ts"
 import { RESTORE_MUTATIONS } from "./restores.ts"
@@ -11,24 +12,8 @@ import { TRANSACTION_MUTATIONS } from "./transactions.ts"
 
 const SERVER = "packages/server/src"
 
-const planted = (
-  name: string,
-  kind: string,
-  file: string,
-  find: string,
-  replace: string,
-  rest: Partial<Mutation> = {}
-): Mutation => ({
-  name,
-  rule: kind,
-  what: name,
-  file: `${SERVER}/${file}`,
-  find,
-  replace,
-  seedsMax: rest.scene === undefined ? 300 : 1,
-  sets: [],
-  ...rest
-})
+const mutation: typeof defineMutation = (name, rule, file, ...rest) =>
+  defineMutation(name, rule, `server/src/${file}`, ...rest)
 
 /** What one disk forgets, two others know. */
 const ALONE: Partial<Mutation> = {
@@ -66,14 +51,14 @@ const WIPED: Partial<Mutation> = {
 }
 
 export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
-  planted(
+  mutation(
     "a fiber dies and is started again, and no client notices",
     "supervision",
     "storage/cleaning/Retention.ts",
     "  if (!hasLimits(store)) return false\n",
     '  if (store.logEndOffset > 20) throw new Error("planted")\n'
   ),
-  planted(
+  mutation(
     "a node with an empty disk begins a cluster of its own",
     "empty disks",
     "cluster/Formation.ts",
@@ -81,7 +66,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     '_tag: "Empty",',
     WIPED
   ),
-  planted(
+  mutation(
     "a block counts as durable when it is written",
     "durability",
     "storage/wal/WalCommitter.ts",
@@ -90,7 +75,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "",
     ALONE
   ),
-  planted(
+  mutation(
     "a sync that failed counts as one that did not",
     "full and failing disks",
     "storage/wal/WalCommitter.ts",
@@ -98,7 +83,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     `flight.state = "durable"`,
     ALONE
   ),
-  planted(
+  mutation(
     "records leave the log before their file is synced",
     "settling",
     "storage/settling/SettlerSync.ts",
@@ -106,7 +91,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "  segments.unsynced.clear()",
     ALONE
   ),
-  planted(
+  mutation(
     "the name of a new file is not synced",
     "settling",
     "storage/settling/SettlerSync.ts",
@@ -114,28 +99,28 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "",
     ALONE
   ),
-  planted(
+  mutation(
     "a promise is forgotten by a restart",
     "restart",
     "replication/PartitionReplica.ts",
     "promised: Math.max(store.promised, markers.at(-1)!.epoch)",
     "promised: markers.at(-1)!.epoch"
   ),
-  planted(
+  mutation(
     "a restarted replica takes all it has for committed",
     "restart",
     "replication/PartitionReplica.ts",
     "highWatermark: Math.max(logStartOffset, Math.min(store.notedHighWatermark, logEndOffset))",
     "highWatermark: logEndOffset"
   ),
-  planted(
+  mutation(
     "a follower learns nothing of producers",
     "idempotence",
     "replication/PartitionReplica.ts",
     "if (producerId(data, 0) !== NO_PRODUCER_ID) {",
     "if (producerId(data, 0) < NO_PRODUCER_ID) {"
   ),
-  planted(
+  mutation(
     "a log that begins anew forgets its producers",
     "idempotence",
     "replication/PartitionReplica.ts",
@@ -143,7 +128,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "if (state?.length === 0) {",
     LATECOMERS
   ),
-  planted(
+  mutation(
     "a write that finds room overtakes those that wait",
     "order of writes",
     "replication/ReplicaWrites.ts",
@@ -151,7 +136,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "if (attempt()) return",
     { scene: "a follower that lacks more than its log has room for gets it whole and in order" }
   ),
-  planted(
+  mutation(
     "who waits in an epoch that ends goes on waiting",
     "fail-over",
     "replication/Partition.ts",
@@ -159,7 +144,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "",
     { scene: "a produce that waits at a deposed leader is refused" }
   ),
-  planted(
+  mutation(
     "records are deleted on the leader only when that is answered",
     "deletion",
     "replication/Partition.ts",
@@ -167,7 +152,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "if (replica.heldStartOffset >= -1) return",
     { sets: ["deleteRecordsEveryMs=150", "reassignEveryMs=0"] }
   ),
-  planted(
+  mutation(
     "what a coordinator could not write counts as written",
     "groups",
     "coordinator/CoordinatorShard.ts",
@@ -175,14 +160,14 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "if (outcome !== ErrorCode.MESSAGE_TOO_LARGE) this.#committed(machine, part)",
     { scene: "a commit that no other node has is not acknowledged" }
   ),
-  planted(
+  mutation(
     "a coordinator serves before it has read its log",
     "groups",
     "coordinator/CoordinatorShard.ts",
     "        else machine.load(decoded)",
     "        else if (this.skipped < 0) machine.load(decoded)"
   ),
-  planted(
+  mutation(
     "a coordinator that is out of reach of the others tells what it knows",
     "groups",
     "coordinator/CoordinatorRuntime.ts",
@@ -190,7 +175,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "if (partition?.isCutOff === null) {",
     { scene: "a coordinator that slept tells no old offsets" }
   ),
-  planted(
+  mutation(
     "a disk that fails while a node starts is noticed by nobody",
     "full and failing disks",
     "Cluster.ts",
@@ -199,7 +184,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "Effect.flatMap(\n          Effect.never,",
     { scene: "a node whose disk fails while it starts ends, and whoever watches over it starts it again" }
   ),
-  planted(
+  mutation(
     "a log entry counts as durable with any news of the disk",
     "metadata log",
     "metadata/RaftShell.ts",
@@ -207,7 +192,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "while (count < this.#written.length && durableAddress > 0) count++",
     { scene: "a change that is answered survives a power cut, also right behind another one" }
   ),
-  planted(
+  mutation(
     "what a snapshot has replaced comes back",
     "metadata log",
     "metadata/RaftShell.ts",
@@ -215,14 +200,14 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "if (snapshot !== undefined && this.#entriesWritten < 0) {",
     { scene: "a node that was given a snapshot goes on from it, also after a restart" }
   ),
-  planted(
+  mutation(
     "a vote is not copied to where it outlives its segment",
     "metadata log",
     "metadata/RaftShell.ts",
     `    return this.#putVote(this.#hardState, 0) < 0 ? "no-room" : "written"`,
     `    return "durable"`
   ),
-  planted(
+  mutation(
     "memory that a frame is sent from is given back at once",
     "memory",
     "replication/PartitionReplica.ts",
@@ -230,7 +215,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "  release(read)\n  return { batches, bytes }",
     { scene: "a follower that lacks more than its log has room for gets it whole and in order" }
   ),
-  planted(
+  mutation(
     "the directory of a partition that is gone stays",
     "topics and moves",
     "storage/log/DroppedLogs.ts",
@@ -238,15 +223,15 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "if (droppedAt === undefined) return",
     { scene: "the directory of a deleted topic goes" }
   ),
-  planted(
+  mutation(
     "nobody is told when a leader's epoch is committed",
     "fail-over",
     "replication/Partition.ts",
-    "    this.wakeReaders()\n    this.onLeadership()\n  }\n\n  /** Rule 5",
-    "    this.wakeReaders()\n  }\n\n  /** Rule 5",
+    "    this.wakeReaders()\n    this.onLeadership()\n",
+    "    this.wakeReaders()\n",
     { scene: "a committed transaction is brought to its end by the next coordinator" }
   ),
-  planted(
+  mutation(
     "parked readers are not woken by what is committed",
     "readers",
     "replication/Partition.ts",
@@ -254,7 +239,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "",
     { scene: "a reader that waits is told at once of what is committed" }
   ),
-  planted(
+  mutation(
     "the first batch behind a cut is not written",
     "order of writes",
     "replication/PartitionReplica.ts",
@@ -262,7 +247,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "return () => store.mark(sequence)",
     { scene: "what only a deposed leader has gives way to what the next one wrote" }
   ),
-  planted(
+  mutation(
     "a stop forgets to hand over and to wait",
     "stop",
     "cluster/NodeLife.ts",
@@ -270,14 +255,14 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "return Effect.void",
     { scene: "a node that stops hands over first" }
   ),
-  planted(
+  mutation(
     "ids of producers are given out twice",
     "idempotence",
     "coordinator/ProducerIds.ts",
     "firstProducerId(store.image().clusterId) + result.first",
     "firstProducerId(store.image().clusterId)"
   ),
-  planted(
+  mutation(
     "a change is answered early before it is on any disk",
     "metadata log",
     "metadata/RaftShell.ts",
@@ -285,7 +270,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "answer()",
     { scene: "metadata.acks=leader waits for the controller's disk only" }
   ),
-  planted(
+  mutation(
     "a change that is answered early takes effect at once",
     "metadata log",
     "metadata/MetadataState.ts",
@@ -293,7 +278,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "const { result, image } = replay(this.image, decodeCommand(waiter.payload), this.image.offset)\n    this.image = image.with({ offset: this.image.offset })",
     { scene: "a change that was answered early and lost is applied nowhere" }
   ),
-  planted(
+  mutation(
     "reads do not wait for what was answered early",
     "metadata log",
     "metadata/RaftShell.ts",

@@ -1,55 +1,46 @@
 /** Bugs that make a cluster look healthier than it is. */
 import type { Mutation } from "../Mutation.ts"
+import { mutationsOf } from "./define.ts"
 
-const planted = (name: string, file: string, find: string, replace: string, scene: string): Mutation => ({
-  name,
-  rule: "status",
-  what: name,
-  file: `packages/${file}`,
-  find,
-  replace,
-  seedsMax: 1,
-  sets: [],
-  scene
-})
+const mutation = mutationsOf("status")
 
 export const STATUS_MUTATIONS: ReadonlyArray<Mutation> = [
-  planted(
+  mutation(
     "a returning follower keeps its grace period",
     "core/src/replication/Replica.ts",
     "this.#leader?.returned(nowMs, node)",
     "",
     "a restarted node is in sync only once it has caught up"
   ),
-  planted(
+  mutation(
     "the controller does not hear of entries without a command",
     "server/src/metadata/MetadataState.ts",
     "this.#notify(delta, problems, false)",
     "if (result !== undefined) this.#notify(delta, problems, false)",
     "an in-sync set changes right after a change of voters"
   ),
-  planted(
+  mutation(
     "the status trusts the in-sync set",
     "core/src/node/HealthReport.ts",
     " || !isCurrent(node)",
     "",
     "the status names a lagging follower that is still in the in-sync set"
   ),
-  planted(
+  mutation(
     "the status ignores the quorum of a partition",
     "core/src/node/HealthReport.ts",
     "inSync.length < replica.quorum",
     "false",
     "the status tells a partition that rejects writes"
   ),
-  planted(
+  mutation(
     "a node without a controller names itself as leader",
     "server/src/metadata/ClientView.ts",
     "isCutOff && broker.nodeId === nodeId",
     "false",
     "a node without a controller sends clients to the others"
   ),
-  planted(
+  mutation(
     "the status ignores the voters",
     "server/src/cluster/HealthReport.ts",
     "if (leader?.node !== nodeId) return false",

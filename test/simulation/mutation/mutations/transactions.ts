@@ -1,56 +1,39 @@
 /** Bugs of transactions, from the coordinator's machine to what readers are told. Each has a scene that must see it. */
 import type { Mutation } from "../Mutation.ts"
+import { mutationsOf } from "./define.ts"
 
-const planted = (
-  name: string,
-  file: string,
-  find: string,
-  replace: string,
-  scene: string,
-  also: Mutation["also"] = []
-): Mutation => ({
-  name,
-  rule: "transactions",
-  what: name,
-  file: `packages/${file}`,
-  find,
-  replace,
-  also,
-  scene,
-  seedsMax: 1,
-  sets: []
-})
+const mutation = mutationsOf("transactions")
 
 export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
-  planted(
+  mutation(
     "a partition takes part though its coordinator does not know",
     "server/src/coordinator/TransactionAnswers.ts",
     "takesPart(topic, partition) ? ErrorCode.NONE : ErrorCode.TRANSACTION_ABORTABLE",
     "takesPart(topic, partition) ? ErrorCode.NONE : ErrorCode.NONE",
     "a batch of a transaction that its coordinator does not know is refused"
   ),
-  planted(
+  mutation(
     "the last stable offset is ahead of an open transaction",
     "core/src/log/TransactionTable.ts",
     "    let first = this.#firstOpen()",
     "    let first = NONE",
     "readers of committed records stop at the first open transaction"
   ),
-  planted(
+  mutation(
     "compaction forgets aborted transactions whose records are left",
     "server/src/storage/cleaning/CleanPass.ts",
     "transactions.cleanedTo(store.cleanedOffset)",
     "transactions.cleanedTo(store.logEndOffset)",
     "aborted records stay hidden where a log is compacted"
   ),
-  planted(
+  mutation(
     "an aborted record takes the place of the one before it",
     "core/src/log/CleanBatch.ts",
     `  if (isAborted(bytes, pos, transactions)) return "gathered"\n`,
     "",
     "offsets outlive the compaction of aborted ones"
   ),
-  planted(
+  mutation(
     "who takes a producer's place gets its epoch",
     "core/src/transaction/Transaction.ts",
     "    producerEpoch: Math.min(producerEpoch + 1, EPOCH_MAX),",
@@ -64,7 +47,7 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
       }
     ]
   ),
-  planted(
+  mutation(
     "a timeout aborts what is committed and not marked everywhere",
     "core/src/transaction/TransactionMachine.ts",
     "entry.planned !== entry.committed || entry.planned?.state !== TransactionState.Ongoing",
@@ -78,42 +61,42 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
       }
     ]
   ),
-  planted(
+  mutation(
     "a new coordinator leaves transactions that were about to end",
     "core/src/transaction/TransactionMachine.ts",
     "    for (const entry of this.#entries.values()) this.#took(entry, now)",
     "    for (const entry of this.#entries.values()) this.#arm(entry, now, 0)",
     "a committed transaction is brought to its end by the next coordinator"
   ),
-  planted(
+  mutation(
     "a coordinator that begins anew goes on with what it had begun",
     "server/src/coordinator/TransactionCoordinator.ts",
     "isCurrent: () => ending.get(transactionalId) === done",
     "isCurrent: () => done !== undefined",
     "a coordinator that begins anew ends each transaction once"
   ),
-  planted(
+  mutation(
     "a marker of a former coordinator counts",
     "server/src/replication/PartitionTransactions.ts",
     "if (marker.coordinatorEpoch < known)",
     "if (marker.coordinatorEpoch < known - 1)",
     "a marker of a former coordinator ends nothing"
   ),
-  planted(
+  mutation(
     "a batch of an ended transaction can be duplicated",
     "core/src/log/ProducerState.ts",
     "      if (isTransactional && !this.transactions.isInOpen(producerId, baseOffset)) return SEQUENCE_REUSED\n",
     "",
     "a batch is not acknowledged as a duplicate of one from an ended transaction"
   ),
-  planted(
+  mutation(
     "only the first epoch of a request is verified",
     "server/src/handlers/00_Produce.ts",
     "producer.producerId !== id || producer.producerEpoch !== epoch",
     "producer.producerId !== id",
     "a request with two producer epochs is rejected"
   ),
-  planted(
+  mutation(
     "offsets of an aborted transaction count",
     "core/src/group/offsets/OffsetTable.ts",
     "if (!committed || order < unstable.countsFrom) continue",

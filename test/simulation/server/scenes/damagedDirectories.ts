@@ -292,7 +292,7 @@ const provesNothing = (scene: Scene): void => {
   const { unexplained } = scene.cluster
   const mustEnd = (reason: string): void => {
     mustRefuse(scene, node, reason)
-    scene.must("it does not ask the cluster", !unexplained.pop()!.includes("refilled"))
+    scene.must("it does not ask the cluster", !unexplained.pop()!.includes("rebuilt from the cluster"))
   }
   stop(scene, node)
   for (const code of ["EACCES", "EMFILE", "EIO"]) {
@@ -314,7 +314,7 @@ const provesNothing = (scene: Scene): void => {
   flipBit(node, FIRST_SEGMENT, 8, 5)
   flipBit(node, CHECKPOINT, 3)
   node.start()
-  mustEnd("of another version")
+  mustEnd("written by another version")
 }
 
 /** The first batch of the leader lies in a segment that has left its memory. */
@@ -351,7 +351,7 @@ export const DAMAGED_DIRECTORY_SCENES: ReadonlyArray<Play> = [
   healsFrom("a flipped bit in its log", "crash", "cannot be read", (node) => flipBit(node, FIRST_SEGMENT, 70)),
   healsFrom("its log is deleted", "crash", "segments are missing", (node) => deleteFile(node, "/data/wal")),
   healsFrom("its log is cut short", "stop", "ends earlier", (node) => shortenFile(node, FIRST_SEGMENT, 2_048)),
-  healsFrom("a flipped bit in its checkpoint", "stop", "fails its checksum", flipCheckpoint),
+  healsFrom("a flipped bit in its checkpoint", "stop", "has an invalid checksum", flipCheckpoint),
   healsFrom("its checkpoint is deleted", "stop", "is missing", (node) => deleteFile(node, CHECKPOINT)),
   ...(
     [

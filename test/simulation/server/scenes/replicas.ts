@@ -11,6 +11,7 @@ import { Context, Effect } from "effect"
 import { compareLogs, logOf } from "../ServerAtRest.ts"
 import type { Play, Scene } from "./Scene.ts"
 
+const READ_FAILURE = /Cannot read \S+ at offset \d+ for node \d+; retrying/
 const TOPIC = "t"
 const PLACE = { topic: TOPIC, partition: 0 }
 const LATER_MS = 20
@@ -160,10 +161,10 @@ const unreadable = (scene: Scene): void => {
   const { refuse } = disk
   disk.refuse = (operation, path) => (operation === "read" ? "ENOMEM" : refuse(operation, path))
   away.start()
-  scene.until("the leader says so", () => leader.errors.some((line) => line.includes("cannot be read for node")))
+  scene.until("the leader says so", () => leader.errors.some((line) => READ_FAILURE.test(line)))
   write(scene, "the others go on")
   scene.pass(3_000)
-  const lines = leader.errors.filter((line) => line.includes("cannot be read for node"))
+  const lines = leader.errors.filter((line) => READ_FAILURE.test(line))
   scene.must(`it says so once, without a stack trace: ${lines}`, lines.length === 1 && !lines[0]!.includes("\n"))
   disk.refuse = refuse
   scene.until("the follower gets it later", () => scene.partition(away.node, TOPIC)?.logEndOffset === large + 1)
