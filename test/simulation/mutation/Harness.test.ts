@@ -20,7 +20,7 @@ const hasty: Mutation = {
 }
 
 describe("a mutation", () => {
-  it("is found in a child process, whose source alone is changed", async () => {
+  it("is detected in a child process, and changes only that process's source", async () => {
     const before = readFileSync(ROOT + hasty.file, "utf8")
     const result = await tryMutation(WORLD, hasty)
     expect(result).toMatchObject({ seenBy: "acknowledged values survive", unsound: false })
@@ -30,7 +30,7 @@ describe("a mutation", () => {
     expect(renderResult(result)).toContain(`found by seed ${result.seeds} of 40: acknowledged values survive`)
   })
 
-  it("is named as an assertion where the machine itself sees it", async () => {
+  it("is reported as an assertion if the code's own assertion detects it", async () => {
     const impossible = {
       ...hasty,
       find: "const value = this.#next++",
@@ -41,7 +41,7 @@ describe("a mutation", () => {
     expect(renderResult(result)).toContain("assertion: a timer must come from this clock")
   })
 
-  it("that changes nothing that matters is not found", async () => {
+  it("that is harmless is not detected", async () => {
     const result = await tryMutation(WORLD, { ...hasty, find: "#next = 1", replace: "#next = 2", seedsMax: 3 })
     expect([result.seeds, isGood(result)]).toEqual([undefined, false])
     expect(renderResult(result)).toContain("NOT FOUND in 3 seeds")
@@ -59,7 +59,7 @@ describe("a mutation", () => {
     expect([result.unsound, isGood(result)]).toEqual([true, false])
   })
 
-  it("whose file the world does not load is an error, not a miss", async () => {
+  it("in a file that the simulation does not load is an error, not a miss", async () => {
     const elsewhere = {
       ...hasty,
       file: "test/simulation/kernel/Kernel.test.ts",
@@ -79,9 +79,9 @@ describe("a mutation", () => {
 })
 
 describe("the list", () => {
-  it("fits the source as it is", () => expect(mutationProblems([...MUTATIONS, ...SERVER_MUTATIONS])).toEqual([]))
+  it("matches the current source", () => expect(mutationProblems([...MUTATIONS, ...SERVER_MUTATIONS])).toEqual([]))
 
-  it("names scenes that there are", () => {
+  it("names only scenarios that exist", () => {
     const named = SERVER_MUTATIONS.flatMap(({ scene }) => (scene === undefined ? [] : [scene]))
     expect(named.filter((scene) => !SCENES.some(({ name }) => name === scene))).toEqual([])
   })

@@ -1,7 +1,7 @@
 /**
- * Each mutation hunted until the first violation, in a process of its own, seeds in order from 1: so the number of seeds
- * needed is the same on every machine. The seed that found it is then run without the mutation and must pass: otherwise it
- * found something else.
+ * Runs each mutation in its own process until the first violation, with seeds in order from 1, so that the number of
+ * seeds needed is the same on every host. The failing seed is then run without the mutation and must pass. Otherwise it
+ * found a different bug.
  */
 import { hunt } from "../hunt/Hunt.ts"
 import type { Job } from "../hunt/Jobs.ts"
@@ -11,9 +11,9 @@ import { SCENARIOS } from "./ScenarioWorld.ts"
 
 export interface MutationResult {
   readonly mutation: Mutation
-  /** Undefined: not found within `seedsMax`. */
+  /** The number of seeds needed, or undefined if the mutation was not detected within `seedsMax`. */
   readonly seeds: number | undefined
-  /** The checker's rule, or the machine's own assertion. */
+  /** The checker rule or state machine assertion that detected the mutation. */
   readonly seenBy: string
   /** Set when the seed fails without the mutation too. */
   readonly unsound: boolean
@@ -23,7 +23,7 @@ const PLANT = new URL("./plant.ts", import.meta.url).href
 const SCENARIO_WORLD = new URL("./ScenarioWorld.ts", import.meta.url).pathname
 const SCENE_WORLD = new URL("../server/scenes/all.ts", import.meta.url).pathname
 const CHUNK = 25
-/** A mutation that needs these says so: they take the place of other faults, and make a run longer. */
+/** Faults that are off unless a mutation enables them, because they displace other faults and make runs longer. */
 const UNLESS_ASKED = [
   "fillsDisk=false",
   "stallsDisk=false",
@@ -64,7 +64,7 @@ const whereSought = async (
 ): Promise<{ readonly world: string; readonly jobs: ReadonlyArray<Job> }> => {
   if (scenario !== undefined) return { world: SCENARIO_WORLD, jobs: [{ seed: SCENARIOS.indexOf(scenario) + 1, sets }] }
   if (scene !== undefined) {
-    // With them comes the whole server, which nobody else needs here.
+    // Imported lazily, because the scenarios load the whole server.
     const { SCENES } = await import("../server/scenes/all.ts")
     return { world: SCENE_WORLD, jobs: [{ seed: SCENES.findIndex(({ name }) => name === scene) + 1, sets }] }
   }
@@ -86,7 +86,7 @@ export const tryMutation = async (simulation: string, mutation: Mutation): Promi
   }
 }
 
-/** In the order of the list; `processes` at a time. */
+/** Runs the mutations, `processes` at a time, and returns the results in list order. */
 export const tryMutations = async (
   world: string,
   mutations: ReadonlyArray<Mutation>,

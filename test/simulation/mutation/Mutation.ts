@@ -1,8 +1,11 @@
-/** A bug to be planted, and how hard it may be to find. Planted when the file is loaded; the disk is never touched. */
+/**
+ * Defines a mutation: a deliberate bug, and how many seeds may be needed to detect it. It is applied when the file is
+ * loaded, so the file on disk never changes.
+ */
 import { readFileSync } from "node:fs"
 
 export interface Edit {
-  /** From the repository's root. */
+  /** The path relative to the repository root. */
   readonly file: string
   /** Occurs exactly once in the file. */
   readonly find: string
@@ -11,19 +14,19 @@ export interface Edit {
 
 export interface Mutation extends Edit {
   readonly name: string
-  /** What it breaks: "rule 9", "Raft 5.4.2". */
+  /** The rule that the mutation breaks, such as "rule 9" or "Raft 5.4.2". */
   readonly rule: string
   /** The bug, in one sentence. */
   readonly what: string
-  /** Where a rule stands twice, or an assertion stands behind it: left out together with it. */
+  /** Further edits, for a rule that is enforced twice or backed by an assertion. */
   readonly also?: ReadonlyArray<Edit>
-  /** The text scenario that keeps a fault which was there once ("raft/old-round"): it alone must see it, and no seed is asked. */
+  /** The text scenario ("raft/old-round") that must detect the mutation. No seeds are run. */
   readonly scenario?: string
-  /** The same with a scene of the server's own layers, by its name. */
+  /** The name of the server scenario that must detect the mutation. No seeds are run. */
   readonly scene?: string
-  /** Seeds within which it must be found. */
+  /** The number of seeds within which the mutation must be detected. */
   readonly seedsMax: number
-  /** Options that bring about the moment in which it matters. */
+  /** Option overrides that create the situation in which the bug matters. */
   readonly sets: ReadonlyArray<string>
 }
 
@@ -37,18 +40,20 @@ export const editsOf = ({ file, find, replace, also = [] }: Mutation): ReadonlyA
   ...also
 ]
 
-/** The changed text, or a sentence about why the edit does not fit any more: it never rots in silence. */
+/**
+ * Returns the mutated text, or the reason why the edit no longer applies, so that a mutation never goes stale silently.
+ */
 export const mutate = (text: string, edit: Edit): { readonly text: string } | { readonly problem: string } => {
   const times = text.split(edit.find).length - 1
   if (edit.find === "" || times !== 1) {
     return { problem: `its text "${edit.find}" occurs ${times} times in ${edit.file}, not once` }
   }
   if (edit.find === edit.replace) return { problem: `it changes nothing in ${edit.file}` }
-  // A function, since a string would give a meaning to "$" in the replacement.
+  // A function, because "$" has a special meaning in a replacement string.
   return { text: text.replace(edit.find, () => edit.replace) }
 }
 
-/** All edits of one file, in order. */
+/** Applies all edits of one file, in order. */
 export const mutateFile = (
   text: string,
   edits: ReadonlyArray<Edit>
@@ -62,7 +67,7 @@ export const mutateFile = (
   return { text: mutated }
 }
 
-/** Sentences about a list: texts that do not fit, names used twice. */
+/** Returns the problems in a list of mutations, such as text that does not match or duplicate names. */
 export const mutationProblems = (mutations: ReadonlyArray<Mutation>): ReadonlyArray<string> => {
   const names = new Set<string>()
   return mutations.flatMap((mutation) => {

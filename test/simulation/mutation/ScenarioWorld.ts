@@ -1,6 +1,7 @@
 /**
- * The kept text scenarios as a world: seed N is the Nth file. What it plays is what the file says, and a trace that differs is a
- * violation. So a fault that was mended once, planted again, is looked for where it is kept: in milliseconds, whatever the seeds draw.
+ * Runs the text scenarios as a simulation, in which seed N is the Nth file. A trace that differs from the file is a
+ * violation. So a mutation that reintroduces a fixed bug is checked by that bug's scenario, in milliseconds and
+ * independently of the seeds.
  */
 import { readdirSync, readFileSync } from "node:fs"
 import { Scenario as ControllerScenario } from "../../../packages/core/test/controller/Scenario.ts"

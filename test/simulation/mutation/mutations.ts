@@ -1,6 +1,7 @@
 /**
- * The planted bugs: one for each rule that the machines carry, and the famous mistakes of consensus. Each must be found within its
- * number of seeds; `Mutation` says what the fields mean. A few lie in the simulated shell, where the shell carries the rule.
+ * The mutations of the state machines: one for each rule, plus the well-known consensus mistakes. Each must be detected
+ * within its number of seeds, and `Mutation` documents the fields. A few mutate the simulated driver, if the driver
+ * enforces the rule.
  */
 import type { Mutation } from "./Mutation.ts"
 import { CONTROLLER_MUTATIONS } from "./mutations/controller.ts"

@@ -1,4 +1,4 @@
-/** Loaded before anything else (`node --import`): changes a mutation's files on their way from the disk to the compiler. */
+/** Applies a mutation to its files as they are loaded. Must be loaded first, with `node --import`. */
 import { registerHooks } from "node:module"
 import { pathToFileURL } from "node:url"
 import { editsOf, MUTATION_VARIABLE, type Mutation, mutateFile, ROOT } from "./Mutation.ts"
@@ -6,7 +6,7 @@ import { markPlanted } from "./planted.ts"
 
 const mutation = JSON.parse(process.env[MUTATION_VARIABLE] ?? "null") as Mutation | null
 if (mutation === null) throw new Error(`${MUTATION_VARIABLE} holds no mutation`)
-/** By address; what has been loaded is taken out. */
+/** The edits by file URL. An entry is removed when its file has been loaded. */
 const targets = Map.groupBy(editsOf(mutation), (edit) => pathToFileURL(ROOT + edit.file).href)
 
 registerHooks({
@@ -15,7 +15,7 @@ registerHooks({
     const edits = targets.get(url)
     if (edits === undefined) return loaded
     const { source } = loaded
-    if (source === undefined || source === null) throw new Error(`${url} came without its text`)
+    if (source === undefined || source === null) throw new Error(`${url} was loaded without its source`)
     const text = typeof source === "string" ? source : new TextDecoder().decode(source)
     const mutated = mutateFile(text, edits)
     if ("problem" in mutated) throw new Error(mutated.problem)

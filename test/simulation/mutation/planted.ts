@@ -1,4 +1,7 @@
-/** Whether this process runs mutated source: set by `plant.ts` when it has changed the file, read by the worker. */
+/**
+ * Tracks whether this process runs mutated source. `plant.ts` sets the flag once it has changed the files, and the
+ * worker reads it.
+ */
 const KEY = Symbol.for("chronik-effect.planted")
 
 const flags = globalThis as { [KEY]?: boolean }

@@ -1,7 +1,8 @@
 /**
- * Money that moves between partitions: each transfer is one transaction with a record in two of them. Readers of what is committed
- * find both or none, each once; both when the commit was answered, none when the end was an abort. The transaction also commits an offset
- * under its transactional id, which counts when it does.
+ * Checks transfers of money between partitions. Each transfer is one transaction with a record in two partitions. A
+ * read_committed consumer must find both records or neither, each at most once: both if the commit was acknowledged,
+ * and neither after an abort. The transaction also commits an offset under its transactional id, which must take effect
+ * only if the transaction commits.
  */
 import { Violation } from "../check/Checker.ts"
 
@@ -9,10 +10,10 @@ type Fate = "open" | "committed" | "aborted"
 
 interface Transfer {
   readonly transactionalId: string
-  /** Rises from transfer to transfer. */
+  /** Increases with each transfer. */
   readonly offset: number
   readonly partitions: ReadonlyArray<number>
-  /** "open": nobody was told. */
+  /** "open" means that the client has not learned the outcome. */
   fate: Fate
   readonly seen: Set<number>
 }
@@ -29,21 +30,21 @@ export class BankHistory {
     const transfer = this.#transfers.get(id)!
     transfer.fate = fate
     if (fate === "committed") this.committed++
-    else if (transfer.seen.size > 0) this.#broken("aborted-seen", id, "was aborted, and somebody has read it")
+    else if (transfer.seen.size > 0) this.#broken("aborted-seen", id, "was aborted, but a consumer has read it")
   }
 
-  /** By a reader of committed records who reads each offset once. */
+  /** Records a read by a read_committed consumer, which reads each offset once. */
   reads(id: string, partition: number): void {
     const transfer = this.#transfers.get(id)
     if (transfer?.partitions.includes(partition) !== true) {
-      return this.#broken("record-foreign", id, `is in partition ${partition}, where nobody sent it`)
+      return this.#broken("record-foreign", id, `is in partition ${partition}, but was never sent there`)
     }
     if (transfer.fate === "aborted")
       this.#broken("aborted-seen", id, `was aborted, and is read in partition ${partition}`)
     transfer.seen.add(partition)
   }
 
-  /** `found`: all that there is at rest, by partition. */
+  /** Checks the final contents. `found` has all transfer ids, by partition. */
   check(found: ReadonlyArray<ReadonlyArray<string>>): void {
     const places = new Map<string, Array<number>>()
     found.forEach((ids, partition) => {
@@ -63,7 +64,7 @@ export class BankHistory {
     }
   }
 
-  /** The offset that is committed under a transactional id, at rest; -1: none. */
+  /** Checks the final offset that is committed under a transactional id, or -1 if there is none. */
   checkOffset(transactionalId: string, found: number): void {
     let last = -1
     let isKnown = found === -1
@@ -77,7 +78,7 @@ export class BankHistory {
     if (isKnown && found >= last) return
     throw new Violation(
       "offset-lost",
-      `${transactionalId} has committed ${last} in a transaction, and ${found} is found`
+      `${transactionalId} committed offset ${last} in a transaction, but the coordinator returns ${found}`
     )
   }
 

@@ -1,4 +1,4 @@
-/** What can happen to a segment file of a simulated node, whether the node runs or not. The change is durable at once. */
+/** Ways to damage a segment file of a simulated node, running or not. The change is durable immediately. */
 import type { Disk } from "@chronik-effect/server/io/Disk.ts"
 import type { ServerNode } from "./ServerNode.ts"
 

@@ -21,8 +21,8 @@ const make = () => {
   return { machine, process, ended, sync, pass }
 }
 
-describe("a machine's disk", () => {
-  it("takes its time from what it is when a sync ends, not when it began", () => {
+describe("a simulated host's disk", () => {
+  it("applies a change of speed to syncs in progress", () => {
     const { machine, ended, sync, pass } = make()
     machine.slowDown(100)
     sync("a")
@@ -32,7 +32,7 @@ describe("a machine's disk", () => {
     expect(ended).toEqual(["a at 202"])
   })
 
-  it("soon ends what is under way when it gets healthy again", () => {
+  it("finishes syncs in progress soon after it becomes healthy", () => {
     const { machine, process, ended, sync, pass } = make()
     machine.slowDown(10_000)
     sync("a")

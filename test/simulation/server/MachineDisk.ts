@@ -1,4 +1,4 @@
-/** One machine's disk through all lives of its node: how long things take, and what it refuses. */
+/** The disk of one simulated host, across all restarts of its node: its latencies, and the operations that fail. */
 import { crc32 } from "node:zlib"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { DiskOperation } from "@chronik-effect/server/io/Disk.ts"
@@ -12,13 +12,15 @@ import type { SimProcess } from "./SimProcess.ts"
 
 /** A healthy disk's latencies, well within every timeout. */
 const CALM_MS = 1
-/** What the page cache answers. */
+/** The latency of an operation that the page cache serves. */
 const CACHED_MS = 0.05
 
-/** `full`: nothing more fits. `broken`: the next sync fails, and with it what it was to save. */
+/**
+ * `full`: writes fail for lack of space. `broken`: the next sync fails, and the data that it should have saved is lost.
+ */
 export type DiskTrouble = "full" | "broken"
 
-/** A sync under way: it ends later or sooner when the disk changes its pace meanwhile. */
+/** A sync in progress. Its end time moves if the disk's speed changes. */
 interface Sync {
   readonly operation: DiskOperation
   readonly over: () => void
@@ -32,9 +34,9 @@ const SPACE_OPERATIONS: ReadonlySet<DiskOperation> = new Set(["write", "allocate
 
 export class MachineDisk implements FaultyDisk {
   trouble: DiskTrouble | undefined
-  /** Operations refused since the last start. */
+  /** The number of failed operations since the last start. */
   refused = 0
-  /** Syncs that are over, in all lives. */
+  /** The number of completed syncs, across restarts. */
   synced = 0
   readonly #kernel: Kernel
   readonly #random: Prng
@@ -52,7 +54,7 @@ export class MachineDisk implements FaultyDisk {
     this.#times = times
   }
 
-  /** A process begins to use it. */
+  /** Attaches the disk to a process that is starting. */
   serve(disk: SimulatedDisk, process: SimProcess): void {
     this.refused = 0
     disk.nowMicros = () => process.nowMicros()
@@ -91,12 +93,15 @@ export class MachineDisk implements FaultyDisk {
     })
   }
 
-  /** Until `cure` the disk holds no more than now. Unlike with the trouble `full`, files can be overwritten, and removing them makes room. */
+  /**
+   * Limits the disk to its current usage until `cure`. Unlike with the `full` fault, files can be overwritten, and
+   * deleting them frees space.
+   */
   fill(disk: SimulatedDisk): void {
     this.#capacityBytes = disk.usedBytes
   }
 
-  /** Until `cure` no sync returns. */
+  /** Blocks every sync until `cure`. */
   stall(): void {
     this.#stalled ??= []
   }
@@ -108,7 +113,7 @@ export class MachineDisk implements FaultyDisk {
     this.#stalled = undefined
   }
 
-  /** What is left of each sync under way becomes what `left` makes of it. */
+  /** Replaces the remaining time of each sync in progress with the result of `left`. */
   #hurry(left: (leftMs: number) => number): void {
     const now = this.#kernel.nowMs()
     for (const sync of this.#syncs) {
@@ -118,14 +123,17 @@ export class MachineDisk implements FaultyDisk {
     }
   }
 
-  /** From now on a sync takes `times` as long, those under way included; 1 is healthy. */
+  /** Makes syncs take `times` as long, including those in progress. 1 is healthy. */
   slowDown(times: number): void {
     const change = times / this.#slowness
     this.#slowness = times
     this.#hurry((leftMs) => leftMs * change)
   }
 
-  /** Healthy, and without long syncs from now on: a stall that outlives the healing would be a fault that never ends. */
+  /**
+   * Makes the disk healthy and disables long syncs, because a stall that outlasts the healing would be a fault that
+   * never ends.
+   */
   calm(): void {
     const fsyncMs = Math.min(this.#times.fsyncMs, CALM_MS)
     const fsyncJitterMs = Math.min(this.#times.fsyncJitterMs, CALM_MS)
@@ -135,12 +143,15 @@ export class MachineDisk implements FaultyDisk {
     this.#hurry((leftMs) => Math.min(leftMs, fsyncMs + fsyncJitterMs))
   }
 
-  /** Nobody can say from its bytes what a write to a real log was, but of promises. */
+  /**
+   * Registers a watcher, which sees only promises: the purpose of other writes to a real log cannot be derived from
+   * their bytes.
+   */
   watch(watcher: (record: DiskRecord) => void): void {
     this.#watcher = watcher
   }
 
-  /** A replica on this disk writes down that it has promised an epoch. */
+  /** Reports that a replica on this disk is writing a promise for an epoch. */
   promised(epoch: number): void {
     this.#watcher({ _tag: "Replica", topicId: "", partition: 0, write: { _tag: "Promise", epoch } })
   }

@@ -1,6 +1,7 @@
 /**
- * The metadata as each node has applied it: what is applied is committed, so whoever comes to the same place of the log, in whichever life,
- * has the same there. What was taken for durable and was not shows as another history. And who has led in a term remembers it: it voted.
+ * Checks the metadata that each node has applied. Applied entries are committed, so every node that reaches the same
+ * log offset must have the same image, across restarts too. An entry that was wrongly considered durable shows up as a
+ * different image. A node that led a term must also remember that term, because it voted in it.
  */
 import { crc32 } from "node:zlib"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -13,14 +14,14 @@ interface Seen {
 }
 
 export class MetadataWatch {
-  /** By place of the log: who came there first, and with what. */
+  /** By log offset: the first node that reached it, and the hash of its image. */
   readonly #seen = new Map<number, Seen>()
-  /** By node: what was looked at last. */
+  /** By node: the last image that was checked. */
   readonly #last = new Map<number, MetadataImage>()
-  /** By node: the last term that it has led in. */
+  /** By node: the last term that it led. */
   readonly #led = new Map<number, number>()
 
-  /** The term that a node is in. */
+  /** Checks a node's current term. */
   isIn(node: number, term: number, leads: boolean): void {
     const led = this.#led.get(node) ?? 0
     if (leads) this.#led.set(node, Math.max(led, term))
@@ -44,7 +45,8 @@ export class MetadataWatch {
     if (first.hash === hash) return
     throw new Violation(
       "metadata-differs",
-      `node ${node} has other metadata at ${image.offset} than node ${first.node} had: one of them took for committed what was not`
+      `node ${node} has different metadata at offset ${image.offset} than node ${first.node} had: one of them ` +
+        "applied an uncommitted entry"
     )
   }
 }

@@ -1,20 +1,21 @@
 /**
- * What groups have committed, and who owns what: a committed offset does not go back, and a partition has one owner.
+ * Checks committed offsets and partition ownership: a committed offset never moves backward, and a partition has one
+ * owner.
  *
- * An attempt without an answer may be carried out at any later time: its value is allowed for ever.
+ * A commit without a response may take effect at any later time, so its value stays allowed forever.
  */
 import { Violation } from "../check/Checker.ts"
 
 class Committed {
   acknowledged = -1
   highest = -1
-  /** Attempts that nobody answered, by their value. */
+  /** The number of attempts without a response, by offset. */
   readonly unanswered = new Map<number, number>()
 }
 
 interface Owner {
   readonly member: string
-  /** When the coordinator last knew it to be alive at the latest, by the world's clock. */
+  /** The simulation time until which the coordinator is sure to consider the member alive. */
   readonly untilMs: number
 }
 
@@ -39,10 +40,10 @@ export class OffsetHistory {
     committed.highest = Math.max(committed.highest, offset)
   }
 
-  /** One attempt is answered: others of the same value may still come. */
+  /** Records the response to one attempt. Other attempts with the same offset may still arrive. */
   committed(key: string, offset: number): void {
     const committed = this.#of(key)
-    // Not the highest: an attempt that came late may have made the owner begin further back.
+    // Not the highest offset, because a late attempt may have made the owner start further back.
     committed.acknowledged = offset
     const others = committed.unanswered.get(offset)! - 1
     if (others > 0) committed.unanswered.set(offset, others)
@@ -50,7 +51,7 @@ export class OffsetHistory {
     this.acknowledged++
   }
 
-  /** What must at least be found by whoever asks now. */
+  /** Returns the lowest offset that a fetch starting now may return. */
   floor(key: string): number {
     return this.#of(key).acknowledged
   }
@@ -58,22 +59,25 @@ export class OffsetHistory {
   found(key: string, offset: number, floor: number): void {
     const { highest, unanswered } = this.#of(key)
     if (offset > highest) {
-      throw new Violation("offset-foreign", `${key} has ${offset} committed, and nobody committed more than ${highest}`)
+      throw new Violation(
+        "offset-foreign",
+        `${key} has committed offset ${offset}, but no member committed more than ${highest}`
+      )
     }
     if (offset >= floor || unanswered.has(offset)) return
-    throw new Violation("offset-back", `${key} has ${offset} committed, and ${floor} was acknowledged before`)
+    throw new Violation("offset-back", `${key} has committed offset ${offset}, but ${floor} was acknowledged earlier`)
   }
 
-  /** The coordinator gave it to a member, which it forgets at `untilMs` at the earliest. */
+  /** Records that the coordinator assigned the partition to a member, whose session lasts at least until `untilMs`. */
   owns(key: string, member: string, nowMs: number, untilMs: number): void {
     const owner = this.#owners.get(key)
     if (owner !== undefined && owner.member !== member && owner.untilMs > nowMs) {
-      throw new Violation("two-owners", `${key} is given to ${member}, and ${owner.member} has not given it up`)
+      throw new Violation("two-owners", `${key} is assigned to ${member}, but ${owner.member} has not released it`)
     }
     this.#owners.set(key, { member, untilMs })
   }
 
-  /** Before the coordinator is told. */
+  /** Records that a member releases a partition. Call it before notifying the coordinator. */
   givesUp(key: string, member: string): void {
     if (this.#owners.get(key)?.member === member) this.#owners.delete(key)
   }

@@ -1,19 +1,22 @@
 /**
- * What clients know of the records of a run, and what that forbids.
+ * Checks what clients observe about the records of a run.
  *
- * A record that was acknowledged for all replicas, or was read, lies at its offset for ever, once, and behind everything that
- * was acknowledged before it was sent. Nobody reads past it unless it was deleted. Each record is sent once by the workload, or
- * again under the same number: whatever is there twice, the server has doubled. An idempotent producer's records lie in the order
- * of their numbers, and none of them without those before it.
+ * A record that was acknowledged with acks=all, or was read, stays at its offset forever, appears once, and follows
+ * everything that was acknowledged before it was sent. No consumer skips it unless it was deleted. The workload sends
+ * each record once, or retries it with the same sequence number, so any duplicate is the server's fault. An idempotent
+ * producer's records are in sequence order, without gaps.
  */
 import { Violation } from "../check/Checker.ts"
 
 interface Sent {
   readonly id: string
   readonly partition: string
-  /** Everything below was acknowledged when it was sent. */
+  /** Every offset below this one was acknowledged when the record was sent. */
   readonly floor: number
-  /** The one before it of the same producer id; undefined where records have no numbers, or for the first. */
+  /**
+   * The previous record of the same producer id. Undefined for the first record, and for records without sequence
+   * numbers.
+   */
   readonly previous: Sent | undefined
   next: Sent | undefined
   offset: number | undefined
@@ -25,10 +28,10 @@ export interface SeenRecord {
 }
 
 class PartitionHistory {
-  /** By offset: what somebody was told lies there. */
+  /** By offset: the record that a client has seen there. */
   readonly known = new Map<number, string>()
   acknowledgedEnd = 0
-  /** Somebody has asked for the end of what lies below, and was told that it is done. */
+  /** The offsets up to which a deletion was requested (`deletingTo`) and acknowledged (`deletedTo`). */
   deletingTo = 0
   deletedTo = 0
 }
@@ -51,7 +54,7 @@ export class RecordHistory {
     return found
   }
 
-  /** `after`: the last record before them under the same producer id; "first" where there is none. */
+  /** Records a send. `after` is the previous record of the same producer id, or "first" if there is none. */
   send(partition: string, ids: ReadonlyArray<string>, after?: string): void {
     const floor = this.#of(partition).acknowledgedEnd
     let previous = after === undefined ? undefined : this.#sent.get(after)
@@ -63,7 +66,7 @@ export class RecordHistory {
     }
   }
 
-  /** For all replicas. */
+  /** Records an acknowledgement with acks=all. */
   acknowledge(partition: string, baseOffset: number, ids: ReadonlyArray<string>): void {
     const history = this.#of(partition)
     ids.forEach((id, i) => void this.#lies(partition, history, { id, offset: baseOffset + i }, "acknowledged"))
@@ -71,7 +74,7 @@ export class RecordHistory {
     this.acknowledged += ids.length
   }
 
-  /** Somebody asked for what lies from `from` on, and is to go on at `next`. */
+  /** Records a fetch that started at `from` and continues at `next`. */
   read(partition: string, from: number, next: number, records: ReadonlyArray<SeenRecord>): void {
     const history = this.#of(partition)
     const offsets = new Set(records.map(({ offset }) => offset))
@@ -86,7 +89,7 @@ export class RecordHistory {
     for (const record of records) this.#lies(partition, history, record, "read")
   }
 
-  /** What somebody may delete: nothing beyond what is acknowledged. */
+  /** Returns the end of the acknowledged records, which is as far as a client may delete. */
   acknowledgedEnd(partition: string): number {
     return this.#of(partition).acknowledgedEnd
   }
@@ -101,26 +104,32 @@ export class RecordHistory {
     history.deletedTo = Math.max(history.deletedTo, offset)
   }
 
-  /** Somebody was told so. */
+  /** Checks a log start offset that a client has received. */
   begins(partition: string, startOffset: number): void {
     const { deletingTo } = this.#of(partition)
     if (startOffset <= deletingTo) return
     throw new Violation(
       "record-lost",
-      `${partition} begins at ${startOffset}, and only ${deletingTo} were to be deleted`
+      `${partition} starts at ${startOffset}, but deletion was requested only up to ${deletingTo}`
     )
   }
 
-  /** The whole log of a partition as it lies there at rest, all of which was read. */
+  /** Checks the final log of a partition, after all of it has been read. */
   ends(partition: string, startOffset: number, endOffset: number): void {
     const { acknowledgedEnd, deletedTo, known } = this.#of(partition)
     if (endOffset < acknowledgedEnd) {
-      throw new Violation("record-lost", `${partition} ends at ${endOffset}, and ${acknowledgedEnd} was acknowledged`)
+      throw new Violation(
+        "record-lost",
+        `${partition} ends at ${endOffset}, but records up to ${acknowledgedEnd} were acknowledged`
+      )
     }
     if (startOffset < deletedTo) {
-      throw new Violation("deleted-again-there", `${partition} begins at ${startOffset}, and ${deletedTo} were deleted`)
+      throw new Violation(
+        "deleted-again-there",
+        `${partition} starts at ${startOffset}, but records up to ${deletedTo} were deleted`
+      )
     }
-    // What lay before a deletion's end may have been read by nobody.
+    // Deleted records may never have been read.
     if (startOffset > 0) return
     for (const id of known.values()) {
       const { previous, offset } = this.#sent.get(id)!
@@ -135,7 +144,7 @@ export class RecordHistory {
   #lies(partition: string, history: PartitionHistory, { id, offset }: SeenRecord, how: string): void {
     const sent = this.#sent.get(id)
     const what = `${id} is ${how} at ${offset} of ${partition}`
-    if (sent?.partition !== partition) throw new Violation("record-foreign", `${what}, where nobody sent it`)
+    if (sent?.partition !== partition) throw new Violation("record-foreign", `${what}, but was never sent there`)
     if (sent.offset !== undefined && sent.offset !== offset) {
       throw new Violation("record-doubled", `${what}, and at ${sent.offset} before`)
     }

@@ -1,6 +1,6 @@
 /**
- * What replicas hold and believe, looked at from outside after each event of their node: what a client would notice only after further
- * misfortunes. It keeps its own account of what was durable and committed, and takes no machine's word for it.
+ * Inspects the replicas after each event of their node, to find bugs that a client would notice only after further
+ * faults. It tracks durable and committed state itself instead of trusting the state machines.
  */
 import type { PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { countedReplicas } from "@chronik-effect/core/metadata/Replicas.ts"
@@ -8,30 +8,30 @@ import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import type { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Violation } from "../check/Checker.ts"
 
-/** Of one partition on one node, through all its processes. */
+/** The state of one partition on one node, across restarts. */
 interface Held {
-  /** The log's number on the node: another one is another life of the replica. */
+  /** The log id on the node. A different id means a new incarnation of the replica. */
   stream: number
-  /** The newest promise that no crash can take back. */
+  /** The newest durable promise. */
   promised: number
-  /** The newest one that `onPromise` has heard of. */
+  /** The newest promise reported to `onPromise`. */
   told: number
-  /** The log end when it was seen last. */
+  /** The log end offset at the last check. */
   end: number
 }
 
-/** Of one partition: up to where some leader has said that it is committed. */
+/** The highest offset that any leader of a partition has declared committed. */
 interface Committed {
   offset: number
   /** An unclean election may have lost a part of it. */
   unclean: boolean
 }
 
-/** The accounts that concern one replica in one process. */
+/** The tracked state of one replica in one process. */
 interface Watched {
   readonly held: Held
   readonly committed: Committed
-  /** When it was looked at last. */
+  /** Whether the replica was the leader at the last check. */
   leads: boolean
   configVersion: number
 }
@@ -47,7 +47,7 @@ export class ReplicaWatch {
   readonly #watched = new WeakMap<Partition, Watched>()
   readonly #onPromise: (node: number, epoch: number) => void
 
-  /** `onPromise`: a replica has just promised a newer epoch, durably or not. */
+  /** `onPromise` is called when a replica has promised a newer epoch, durably or not. */
   constructor(onPromise: (node: number, epoch: number) => void) {
     this.#onPromise = onPromise
   }
@@ -60,7 +60,7 @@ export class ReplicaWatch {
       const watched = this.#watched.get(partition) ?? this.#begin(node, partition)
       this.#promises(watched.held, node, partition, replica)
       this.#commits(watched, node, partition)
-      // Damage has taken the end of this log. Like a lost disk, it counts as a holder.
+      // Damage has destroyed the end of this log. Like a lost disk, it still counts as holding the records.
       const hasLostEnd = partition.store.failure?.kind === "incomplete"
       watched.held.end = hasLostEnd ? Number.POSITIVE_INFINITY : replica.logEndOffset
       if (placed !== undefined) this.#majority(watched, partition, placed)
@@ -102,14 +102,17 @@ export class ReplicaWatch {
       this.#onPromise(node, promised)
     }
     if (promised < held.promised) {
-      const what = `has promised ${held.promised} for ${topic}/${partition}, and knows of ${promised}`
+      const what = `promised epoch ${held.promised} for ${topic}/${partition}, but remembers only ${promised}`
       throw new Violation("promise-forgotten", `node ${node} ${what}`)
     }
-    // Nothing is on its way to the disk.
+    // No write is pending.
     if (memory === 0) held.promised = promised
   }
 
-  /** Rule 36, when a leader applies a new set. A replica without an account has lost its disk, and counts as a holder. */
+  /**
+   * Checks rule 36 when a leader applies a new replica set. An untracked replica has lost its disk, and counts as
+   * holding the records.
+   */
   #majority(
     watched: Watched,
     { topic, topicId, partition, leads, highWatermark }: Partition,
@@ -130,14 +133,15 @@ export class ReplicaWatch {
 
   #commits(watched: Watched, node: number, { topic, partition, leads, highWatermark }: Partition): void {
     const { committed } = watched
-    // One event may bring it the last acknowledgement and the end of its epoch.
+    // A single event may deliver the last acknowledgement and end the leader's epoch.
     const led = leads || watched.leads
     watched.leads = leads
     if (highWatermark <= committed.offset) return
     if (!led) {
       throw new Violation(
         "committed-by-nobody",
-        `node ${node} takes ${topic}/${partition} for committed up to ${highWatermark}, and its leaders came to ${committed.offset}`
+        `node ${node} considers ${topic}/${partition} committed up to ${highWatermark}, but its leaders ` +
+          `reached only ${committed.offset}`
       )
     }
     committed.offset = highWatermark

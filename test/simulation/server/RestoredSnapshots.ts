@@ -1,8 +1,8 @@
 /**
- * One node per run is restored from a snapshot of its running volume, while all other faults go on.
+ * Restores one node per run from a snapshot of its running volume, while all other faults continue.
  *
- * The restore waits until the other nodes hold everything that the node had acknowledged or promised. Nothing may be lost then, and all
- * checkers stay strict. Restores that do lose records are scenes (`scenes/restoredSnapshots.ts`).
+ * The restore waits until the other nodes hold everything that the node had acknowledged or promised. Nothing may be
+ * lost then, and all checkers stay strict. Restores that do lose records are scenarios (`scenes/restoredSnapshots.ts`).
  */
 import { comparePoints, maxPoint, type Point } from "@chronik-effect/core/replication/Point.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
@@ -18,7 +18,7 @@ import { controllerOf, drawsDamage, imageAt, type ServerWiping } from "./ServerW
 const LOOK_MS = 10
 const AGE_MS = 150
 
-/** What one replica had told others, at most. */
+/** An upper bound on what one replica has reported to others. */
 interface Told {
   readonly topicId: string
   readonly partition: number
@@ -29,7 +29,7 @@ interface Told {
 const quorumOf = ({ services }: ServerNode) => Context.get(services!, MetadataLog).quorum()
 const hostingOf = ({ services }: ServerNode) => Context.get(services!, Partitions).replication!.hosting
 
-/** Only a node that was restored may say so, and no run has a conflict. */
+/** Returns a false alarm, if any: only a restored node may report a restore, and no node may report a conflict. */
 export const falseAlarm = ({ nodes }: ServerCluster): string | undefined => {
   for (const { node, restored, suspicions } of nodes) {
     const wrong = suspicions.find((sentence) => !restored || sentence.includes("another node was restored"))
@@ -63,14 +63,17 @@ export class RestoredSnapshots {
     this.#faults.later(uniform(this.#random, 0, options.safetyMs / 3), () => this.#take())
   }
 
-  /** A replica that went back in time is given up like a lost disk, so every quorum must be able to spare one. */
+  /**
+   * Takes the snapshot. A replica that went back in time is treated like a lost disk, so every quorum must be able to
+   * spare one.
+   */
   #take(): void {
     const node = this.#random.pick(this.#cluster.nodes)
     if (!this.#wiping.mayWipeAtRest()) return this.#again()
     const { lives } = node
     const snapshot = node.disk.snapshot(this.#random.pick(["lost", "some", "torn"]), this.#random.uint32())
     this.#faults.later(exponential(this.#random, AGE_MS), () => {
-      // A copy from before another start is refused: `OldLives`.
+      // A snapshot from before another start is rejected: see `OldLives`.
       if (node.lives !== lives || !this.#wiping.mayWipeAtRest()) return this.#again()
       const isSafe = this.#whenOthersHold(node)
       this.#faults.crash(node.node, this.#cluster.kernel.options.safetyMs * 100, "crashBeforeRestore")

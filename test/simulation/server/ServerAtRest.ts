@@ -1,5 +1,6 @@
 /**
- * Whether healed nodes have come to rest: everybody serves, everything that must be equal is equal, and nobody waits.
+ * Checks whether the healed cluster has converged: all nodes are ready, all replicated state is equal, and no request
+ * is waiting.
  */
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -21,17 +22,17 @@ interface Serving {
   readonly services: Context.Context<Services>
 }
 
-/** Every partition that the metadata of a serving node names, the coordinators' own among them. */
+/** Returns every partition in a ready node's metadata, including those of the internal topics. */
 export const placesAt = (services: Context.Context<Services>): ReadonlyArray<Place> =>
   [...Context.get(services, MetadataStore).image().topics()].flatMap(({ name, partitions }) =>
     partitions.map((_, partition) => ({ topic: name, partition }))
   )
 
-/** What is missing, the first of it; undefined when nothing is. */
+/** Returns the first reason why the cluster has not converged, or undefined if it has. */
 export const restless = (nodes: ReadonlyArray<ServerNode>): string | undefined => {
   const serving: Array<Serving> = []
   for (const { node, services } of nodes) {
-    if (services === undefined) return `node ${node} does not serve`
+    if (services === undefined) return `node ${node} is not ready`
     serving.push({ node, services })
   }
   for (const place of placesAt(serving[0]!.services)) {
@@ -47,10 +48,10 @@ export const restless = (nodes: ReadonlyArray<ServerNode>): string | undefined =
 
 const partitionRestless = (nodes: ReadonlyArray<Serving>, { topic, partition }: Place): string | undefined => {
   const image = Context.get(nodes[0]!.services, MetadataStore).image().topic(topic)?.partitions[partition]
-  if (image === undefined) return "it is not there"
+  if (image === undefined) return "it does not exist"
   const { replicas, isr, leader, leaderEpoch, target } = image
-  if (target.length > 0) return `it is on its way from ${replicas} to ${target}`
-  if (leader < 0) return "nobody leads it"
+  if (target.length > 0) return `it is being reassigned from ${replicas} to ${target}`
+  if (leader < 0) return "it has no leader"
   if (isr.length < replicas.length) return `only ${isr} of ${replicas} are in sync`
   const of = (node: number): Partition | undefined =>
     Context.get(nodes[node - 1]!.services, Partitions).find(topic, partition)
@@ -58,18 +59,19 @@ const partitionRestless = (nodes: ReadonlyArray<Serving>, { topic, partition }: 
   if (led?.leads !== true) return `node ${leader} does not lead it in epoch ${leaderEpoch}`
   if (!led.isSettled) return `node ${leader} has committed nothing in epoch ${leaderEpoch}`
   for (const { node } of nodes) {
-    if (!replicas.includes(node) && of(node) !== undefined) return `node ${node} holds it and is none of ${replicas}`
+    if (!replicas.includes(node) && of(node) !== undefined)
+      return `node ${node} hosts it but is not among the replicas ${replicas}`
   }
   for (const node of replicas) {
     const replica = of(node)
-    if (replica === undefined) return `node ${node} does not hold it`
+    if (replica === undefined) return `node ${node} does not host it`
     if (node !== leader && replica.leads) return `node ${node} leads it besides node ${leader}`
     const { logEndOffset, highWatermark } = replica
     if (logEndOffset !== led.logEndOffset)
       return `node ${node} ends at ${logEndOffset}, its leader at ${led.logEndOffset}`
     if (highWatermark !== logEndOffset) return `node ${node} has ${highWatermark} committed of ${logEndOffset}`
-    if (replica.lastStableOffset !== highWatermark) return `node ${node} has a transaction that does not end`
-    if (replica.parkedReaders > 0) return `node ${node} has readers that wait, and there are none`
+    if (replica.lastStableOffset !== highWatermark) return `node ${node} has a hanging transaction`
+    if (replica.parkedReaders > 0) return `node ${node} has delayed fetches although no consumer is left`
   }
   return undefined
 }
@@ -78,8 +80,8 @@ const metadataRestless = (nodes: ReadonlyArray<Serving>): string | undefined => 
   const stores = nodes.map(({ services }) => Context.get(services, MetadataStore))
   const { offset } = stores[0]!.image()
   for (const [i, store] of stores.entries()) {
-    if (store.pending() > 0) return `node ${nodes[i]!.node} has ${store.pending()} metadata commands that wait`
-    if (store.image().offset !== offset) return `the metadata of node ${nodes[i]!.node} is not as far`
+    if (store.pending() > 0) return `node ${nodes[i]!.node} has ${store.pending()} pending metadata commands`
+    if (store.image().offset !== offset) return `the metadata of node ${nodes[i]!.node} is at a different offset`
   }
   const { brokers } = stores[0]!.image()
   const members = Context.get(nodes[0]!.services, MetadataLog).shared?.configuration().voters ?? []
@@ -92,7 +94,7 @@ const metadataRestless = (nodes: ReadonlyArray<Serving>): string | undefined => 
   return undefined
 }
 
-/** The committed log up to `end` as it lies on a node. */
+/** Reads a node's committed log up to `end`. */
 export const logOf = Effect.fnUntraced(function* (partition: Partition, end: number) {
   const pieces: Array<Uint8Array> = []
   for (let offset = partition.logStartOffset; offset < end && !partition.store.deleted; ) {
@@ -112,7 +114,10 @@ const fromOffset = (log: Uint8Array, offset: number): Uint8Array => {
   return log.subarray(at)
 }
 
-/** `cleanedOffset`: each replica compacts its own log when it likes, so below the greatest of these they may differ. */
+/**
+ * Checks that the logs are equal from `cleanedOffset` on. Each replica compacts independently, so they may differ below
+ * the highest cleaned offset.
+ */
 export const compareLogs = (place: Place, logs: ReadonlyMap<number, Uint8Array>, cleanedOffset = 0): void => {
   const tails = [...logs].map(([node, whole]) => [node, fromOffset(whole, cleanedOffset)] as const)
   const [[first, log] = [0, new Uint8Array(0)], ...others] = tails
@@ -130,13 +135,16 @@ export const producersIn = (log: Uint8Array): ReadonlySet<number> => {
   return ids
 }
 
-/** What idempotent producers wrote last, as each replica knows it: the next leader takes their next batch by that. Default: all producers. */
+/**
+ * Checks that all replicas agree on each idempotent producer's last write, which the next leader uses to validate the
+ * next batch. `only` defaults to all producers.
+ */
 export const compareProducers = (
   place: Place,
   replicas: ReadonlyMap<number, Partition>,
   only?: ReadonlySet<number>
 ): void => {
-  // Who is only now being added knows what it has copied so far.
+  // A replica that is still being added knows only what it has copied so far.
   const end = Math.max(...[...replicas.values()].map(({ store }) => store.logEndOffset))
   const whole = [...replicas].filter(([, { store }]) => store.logEndOffset === end)
   const known = whole.map(([node, { store }]) => {
@@ -149,5 +157,5 @@ export const compareProducers = (
   const other = known.find(({ text }) => text !== known[0]!.text)
   if (other === undefined) return
   const text = `${known[0]!.text} on node ${known[0]!.node}, ${other.text} on node ${other.node}`
-  throw new Violation("producers-differ", `${nameOf(place)}: the last numbers of producers are ${text}`)
+  throw new Violation("producers-differ", `${nameOf(place)}: the producers' last sequence numbers are ${text}`)
 }

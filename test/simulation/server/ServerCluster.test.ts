@@ -1,4 +1,4 @@
-/** Real nodes in a simulated world: the first thing that they must do there is what they do anywhere. */
+/** A smoke test of real nodes in the simulator. */
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
@@ -12,7 +12,7 @@ import { ServerCluster } from "./ServerCluster.ts"
 
 const text = (bytes: Uint8Array | null) => new TextDecoder().decode(bytes ?? new Uint8Array(0))
 
-it.each([1, 3])("%i nodes boot, make a topic, take records for all replicas and give them back", (count) => {
+it.each([1, 3])("%i nodes start, create a topic, accept records with acks=all and return them", (count) => {
   const trace = new Trace()
   const kernel = new Kernel(1, drawOptions(1), trace)
   const values = Array.from({ length: 20 }, (_, i) => `record ${i}`)

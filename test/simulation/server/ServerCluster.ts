@@ -1,7 +1,8 @@
 /**
- * The server's own layers, once a machine, and clients beside them: one process, one event heap, one seed.
+ * A simulated cluster: the real server layers on each simulated host, plus clients, all in one process with one event
+ * heap and one seed.
  *
- * What it knows of a node's inside it tells the checkers as observations: who leads what, and in which epoch.
+ * The checkers receive the nodes' internal state as observations: which node leads what, and in which epoch.
  */
 
 import type { PeerSetting } from "@chronik-effect/server/config/NodeConfig.ts"
@@ -17,9 +18,9 @@ import { KAFKA_PORT, PEER_PORT, ServerNode } from "./ServerNode.ts"
 import { SimProcess, simulatedRuntime } from "./SimProcess.ts"
 import { addressOf, SimTcpNetwork } from "./SimTcpNetwork.ts"
 
-/** Machines of clients have numbers from here on. */
+/** The first host number for clients. */
 const FIRST_CLIENT = 101
-/** Between the end of a node and the next start, by whoever watches over it. */
+/** The delay before the process supervisor restarts a node that has exited. */
 const WATCHED_MS = 100
 
 const LOSSES: ReadonlyArray<readonly [Loss, number]> = [
@@ -29,7 +30,7 @@ const LOSSES: ReadonlyArray<readonly [Loss, number]> = [
   ["killed", 3]
 ]
 
-/** Times as short as runs are, and the coordinators' topics as small. */
+/** Returns the broker configs, with timeouts short enough for a run, and small internal topics. */
 export const brokerOf = (options: Options, nodes: number): ReadonlyMap<string, string> => {
   const settings: Record<string, number | boolean> = {
     "broker.heartbeat.interval.ms": options.nodeHeartbeatMs,
@@ -55,10 +56,10 @@ export const brokerOf = (options: Options, nodes: number): ReadonlyMap<string, s
   return new Map(Object.entries(settings).map(([name, value]) => [name, String(value)]))
 }
 
-/** A process of its own that speaks to the nodes, with a scope that ends with it. */
+/** A client in its own simulated process, with a scope that closes when the process exits. */
 export interface Client {
   readonly process: SimProcess
-  /** Runs an effect there; `ended` is called with its end. */
+  /** Runs an effect in the client's process, and calls `ended` with its exit. */
   readonly run: <A, E>(effect: Effect.Effect<A, E, Scope.Scope>, ended?: (exit: Exit.Exit<A, E>) => void) => void
 }
 
@@ -67,21 +68,23 @@ export class ServerCluster {
   readonly network: SimTcpNetwork
   readonly nodes: ReadonlyArray<ServerNode>
   readonly bootstrap: string
-  /** Nodes that ended by themselves though their disks refused nothing. */
+  /** Nodes that exited although no disk operation failed. */
   readonly unexplained: Array<string> = []
-  /** Errors that nodes logged though their disks refused nothing: fibers that died, handlers that failed, damage that was found. */
+  /**
+   * Errors that nodes logged although no disk operation failed: crashed fibers, failed handlers and detected damage.
+   */
   readonly complaints: Array<string> = []
   /** Faults that explain an error in a node's log. */
   readonly excuses: Array<(node: number, sentence: string) => boolean> = []
   /** `topic-partition` where a full disk rejected the producer state of a reset. A crash may then lose it, as documented. */
   readonly unsavedProducers = new Set<string>()
-  /** The node that an operator is removing: it may end by itself. */
+  /** The node that an operator is removing, which is allowed to exit. */
   leaving: number | undefined
   readonly #disks: ReadonlyArray<MachineDisk>
   readonly #random
   #clients = 0
 
-  /** A node alone has no peers. */
+  /** A single node has no peers. */
   constructor(kernel: Kernel, count: number, broker: ReadonlyMap<string, string> = brokerOf(kernel.options, count)) {
     this.kernel = kernel
     this.network = new SimTcpNetwork(kernel, kernel.stream("tcp"), kernel.options)
@@ -113,7 +116,7 @@ export class ServerCluster {
     )
   }
 
-  /** Everything that the server asks of its process is asked of simulated ones while `body` runs. */
+  /** Runs `body` with the simulated runtime installed in place of the real one. */
   static simulated<A>(body: () => A): A {
     const before = installRuntime(simulatedRuntime)
     try {
@@ -123,7 +126,7 @@ export class ServerCluster {
     }
   }
 
-  /** Those that there have been. */
+  /** The hosts of all clients created so far. */
   get clientMachines(): ReadonlyArray<number> {
     return Array.from({ length: this.#clients }, (_, i) => FIRST_CLIENT + i)
   }
@@ -136,12 +139,12 @@ export class ServerCluster {
     return this.#disks[node - 1]!
   }
 
-  /** Every node has started and takes part. */
+  /** Whether every node has started and joined. */
   get serves(): boolean {
     return this.nodes.every((node) => node.services !== undefined)
   }
 
-  /** Some node has lost its disk, or the newest part of it. */
+  /** Whether any node has lost its disk, or its most recent writes. */
   get wiped(): boolean {
     return this.nodes.some(({ wipes, restored }) => wipes > 0 || restored)
   }
@@ -156,7 +159,7 @@ export class ServerCluster {
 
   #ended(node: number, reason: string): void {
     if (node === this.leaving && reason.includes("was removed from its cluster")) this.node(node).retired = true
-    else if (this.disk(node).refused === 0) this.unexplained.push(`node ${node} ended by itself: ${reason}`)
+    else if (this.disk(node).refused === 0) this.unexplained.push(`node ${node} exited unexpectedly: ${reason}`)
     this.kernel.after(WATCHED_MS, "restart", () => {
       if (!this.node(node).up) this.node(node).start()
     })

@@ -1,6 +1,7 @@
 /**
- * Flipped bits and deleted files in the segment files of running nodes: at most one damaged replica per partition at a time, and only
- * in partitions with three replicas or more. Reads, restarts and the scrub find them, and the cluster must heal by itself.
+ * Flips bits in, and deletes, the segment files of running nodes. At most one replica per partition is damaged at a
+ * time, and only in partitions with three or more replicas. Reads, restarts and the scrub find the damage, and the
+ * cluster must heal by itself.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
@@ -20,7 +21,10 @@ import type { Sickness } from "./Sickness.ts"
 /** Longer than the delay of `provePlaced`. */
 const LOOK_MS = 60
 
-/** A failing fsync can fail a replica too, and only the scrub ends that for a last copy. */
+/**
+ * Returns the scrub configs. A failing fsync can also fail a replica, and only the scrub clears that failure on the
+ * last copy.
+ */
 export const scrubSettings = (options: Options): ReadonlyArray<readonly [string, string]> =>
   drawsDamage(options) || options.brokenDiskWeight > 0
     ? [
@@ -61,10 +65,10 @@ export class ServerDamage {
     next()
   }
 
-  /** What is missing until every node has scrubbed its files once more and has no failed replica. */
+  /** Returns what is still missing, until every node has scrubbed its files again and has no failed replica. */
   lacking(): string | undefined {
     for (const { node, services } of this.#cluster.nodes) {
-      if (services === undefined) return `node ${node} does not serve`
+      if (services === undefined) return `node ${node} is not ready`
       if (!this.#passes.has(services)) this.#passes.set(services, passesOf(services))
     }
     for (const { node, services } of this.#cluster.nodes) {
@@ -108,7 +112,8 @@ export class ServerDamage {
       this.#last.set(nameOf(partition), { node, hostedAt: partition.store.hostedAt })
       this.#harmed.push({ node: node.node, name: nameOf(partition) })
       this.#sickness.declare({ node: node.node, place: partition })
-      // Recently written bytes are trusted because they are in the page cache. This damage is on the medium, so they have left it.
+      // Recently written bytes are trusted because they are in the page cache. This damage is on the medium, so treat
+      // them as evicted.
       file.verifiedFrom = file.verifiedTo = 0
       const position = random.below(size)
       const deletes = random.chance(0.4)
@@ -117,11 +122,11 @@ export class ServerDamage {
       if (deletes) deleteFile(node, file.logPath)
       else flipBit(node, file.logPath, position, random.below(8))
     }
-    // Damage in the very last write before a crash cannot be told from a torn write (docs/internals/replication.md).
+    // Damage in the last write before a crash is indistinguishable from a torn write (docs/internals/replication.md).
     this.#afterFlush(node, partition, () => this.#afterFlush(node, partition, strike))
   }
 
-  /** Calls `then` once the WAL has flushed what it holds now, unless the process ends or sleeps first. */
+  /** Calls `then` once the WAL has flushed its current contents, unless the process exits or is paused first. */
   #afterFlush(node: ServerNode, { store }: Partition, then: () => void): void {
     const { services } = node
     const { wal } = store.context

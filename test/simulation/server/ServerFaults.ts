@@ -1,4 +1,7 @@
-/** What happens to real machines beyond what `kernel/Faults` does: disks that fill up, stall or fail, clients' links, clocks set anew. */
+/**
+ * Faults of real hosts that `kernel/Faults` lacks: disks that fill up, stall or fail, broken client links, and clock
+ * changes.
+ */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { exponential, uniform } from "../kernel/Draw.ts"
 import type { Faults } from "../kernel/Faults.ts"
@@ -7,9 +10,12 @@ import type { ServerCluster } from "./ServerCluster.ts"
 import { diskProblemAt, Sickness } from "./Sickness.ts"
 
 const HOUR_MS = 3_600_000
-/** `disk.stall.timeout.ms` in runs that stall a disk. Slow disks exceed it too, which adds nodes that are sick for a moment. */
+/**
+ * `disk.stall.timeout.ms` in runs that stall a disk. Slow disks exceed it too, which makes some nodes briefly
+ * unhealthy.
+ */
 export const STALL_MS = 600
-/** Otherwise a sick disk outlasts the other faults. */
+/** Otherwise an unhealthy disk outlasts the other faults. */
 const CURED_EARLY_CHANCE = 0.3
 
 export class ServerFaults {
@@ -49,7 +55,7 @@ export class ServerFaults {
         detectMs: stallsDisk ? STALL_MS : 0,
         isLatent: () => sick.services !== undefined && diskProblemAt(sick) === undefined,
         cure: () => {
-          kernel.trace(-1, () => `disk of node ${node} is cured`)
+          kernel.trace(-1, () => `disk of node ${node} recovers`)
           disk.cure()
         }
       })
@@ -98,12 +104,12 @@ export class ServerFaults {
     this.#lasts(random, () => network.mend(from, to))
   }
 
-  /** By an operator or a time server: what shows the time of day, not what timers go by. */
+  /** Changes the wall clock, as an operator or a time server would. Timers are not affected. */
   #setClock(random: Prng): void {
     const { node, process } = random.pick(this.#cluster.nodes)
     if (process === undefined) return
     const byMs = Math.round(uniform(random, -HOUR_MS, HOUR_MS))
-    this.#faults.note("clockSet", `clock of node ${node} is set by ${byMs} ms`)
+    this.#faults.note("clockSet", `clock of node ${node} jumps by ${byMs} ms`)
     process.wallOffsetMs += byMs
   }
 }

@@ -1,8 +1,8 @@
 /**
- * One node of the simulated cluster through all its lives: the server's own layers on a simulated machine.
+ * One node of the simulated cluster, across restarts: the real server layers on a simulated host.
  *
- * A crash drops the process where it stands, with everything that was not synced; the next start finds what the disk kept. A node
- * that fails by itself (its disk refuses, its log is full) ends as the real process does, and somebody starts it again.
+ * A crash drops the process immediately, with everything that was not synced, and the next start finds what the disk
+ * kept. A node that fails by itself (its disk fails, its log is full) exits as the real process does, and is restarted.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { type Life, layerAmong, makeLife } from "@chronik-effect/server/Cluster.ts"
@@ -31,16 +31,19 @@ import { addressOf, type SimTcpNetwork } from "./SimTcpNetwork.ts"
 export const KAFKA_PORT = 9092
 export const PEER_PORT = 9093
 const KIB = 1024
-/** Between two looks at whether the disk is done, after a stop. */
+/** The interval at which a stopped node checks whether its disk calls have finished. */
 const LAST_CALLS_MS = 1
 
-/** An empty directory counts its starts from the time of day, which must be later than for the one before it on any clock. */
+/**
+ * An empty directory derives its incarnation from the wall clock, which must be later than for its predecessor despite
+ * any clock change.
+ */
 const REPLACED_MS = 3 * 3_600_000
 
-/** Small, so that short runs seal, settle and recycle segments. */
+/** Small, so that short runs seal, flush and recycle segments. */
 export const WAL = { chunkBytes: 64 * KIB, segmentChunks: 4, blockBytesMax: 16 * KIB, metadataReserveBytes: 8 * KIB }
 
-/** About one batch of the clients in four is larger. */
+/** About one client batch in four is larger. */
 const PLACED_BYTES_MIN = 180
 
 export interface NodeParts {
@@ -52,31 +55,31 @@ export interface NodeParts {
   readonly disk: SimulatedDisk
   readonly clockRate: number
   readonly machineDisk: MachineDisk
-  /** It has ended by itself. */
+  /** Called when the node exits by itself. */
   readonly onEnd: (reason: string) => void
-  /** It has logged an error. */
+  /** Called when the node logs an error. */
   readonly onError: (sentence: string) => void
 }
 
-/** What a node is made of, as far as checkers look at it. */
+/** The services of a node that the checkers inspect. */
 export type Services = Started | MetadataLog | MetadataStore | Partitions | Wal | KafkaListener
 
 export class ServerNode {
   readonly node: number
   process: SimProcess | undefined
   disk: SimulatedDisk
-  /** Once it serves. */
+  /** Set once the node is ready. */
   services: Context.Context<Services> | undefined
   lives = 0
-  /** Disks that it has lost. */
+  /** The number of disks that the node has lost. */
   wipes = 0
-  /** Its machine is gone, or its node was removed: nobody starts it. */
+  /** Whether the host is gone or the node was removed, so that it is never started again. */
   retired = false
-  /** What it has logged as errors, in all lives. */
+  /** The logged errors, across restarts. */
   readonly errors: Array<string> = []
-  /** Its disk was replaced by a snapshot. */
+  /** Whether the disk was replaced by a snapshot. */
   restored = false
-  /** Its warnings that some data directory went back in time, in all lives. */
+  /** The logged warnings that a data directory went back in time, across restarts. */
   readonly suspicions: Array<string> = []
   readonly #parts: NodeParts
   readonly #random: Prng
@@ -112,7 +115,7 @@ export class ServerNode {
     this.#scope = scope
     network.powered(this.node)
     this.#parts.machineDisk.serve(this.disk, process)
-    kernel.trace(this.node, () => `starts, life ${this.lives}`)
+    kernel.trace(this.node, () => `starts, incarnation ${this.lives}`)
     process.call(() => {
       const built = Layer.build(this.#layer(life)).pipe(Scope.provide(scope))
       this.#parts.network.run(process, built).addObserver((exit) => {
@@ -153,7 +156,7 @@ export class ServerNode {
         this.errors.push(String(message))
         this.#parts.onError(String(message))
       }
-      // Stack frames depend on how the modules were loaded, so they are no part of the history.
+      // Stack frames depend on how the modules were loaded, so they are left out of the trace.
       kernel.trace(node, () =>
         `${logLevel}: ${Array.isArray(message) ? message.join(" ") : message}`.replace(/\n\s+at .*/g, "")
       )
@@ -167,24 +170,24 @@ export class ServerNode {
   }
 
   #ended(reason: string): void {
-    this.#parts.kernel.trace(this.node, () => `ends by itself: ${reason}`)
+    this.#parts.kernel.trace(this.node, () => `exits: ${reason}`)
     this.#drop("killed", true)
     this.#parts.onEnd(reason)
   }
 
-  /** `loss`: what the machine keeps; `killed` only the process dies. */
+  /** Crashes the node. `loss` decides what the disk keeps. With `killed`, only the process dies. */
   crash(loss: Loss): void {
-    this.#parts.kernel.trace(this.node, () => `dies: ${loss}`)
+    this.#parts.kernel.trace(this.node, () => `crashes: ${loss}`)
     this.#drop(loss, loss === "killed")
   }
 
-  /** While it is down: its next start finds an empty disk. */
+  /** Gives the node an empty disk for its next start. The node must be down. */
   wipe(): void {
     this.wipes++
     this.disk = new SimulatedDisk(this.#random.uint32())
   }
 
-  /** While it is down. */
+  /** Replaces the disk with a snapshot. The node must be down. */
   restore(snapshot: SimulatedDisk): void {
     this.restored = true
     this.disk = snapshot
@@ -200,7 +203,10 @@ export class ServerNode {
     this.disk = this.disk.crash(loss, this.#random.uint32())
   }
 
-  /** A stop in order, as after SIGTERM: `stopped` with what the process still owes, all of which should be nothing. */
+  /**
+   * Stops the node gracefully, as after SIGTERM. Calls `stopped` with the resources that the process still holds, which
+   * should be none.
+   */
   stop(stopped: (left: Left) => void): void {
     const process = this.process!
     const scope = this.#scope!
@@ -212,7 +218,7 @@ export class ServerNode {
           if (process.diskCalls === 0) return stopped(this.#left(process))
           this.#parts.kernel.after(LAST_CALLS_MS, "last calls", look)
         }
-        // The observer is called by the last fiber: what it leaves behind runs first.
+        // The last fiber calls the observer, so let the work that it deferred run first.
         process.nextRound(() => process.nextRound(look))
       })
     })
@@ -227,11 +233,11 @@ export class ServerNode {
   }
 }
 
-/** What a process that has ended in order still holds. */
+/** The resources that a process still holds after a graceful stop. */
 export interface Left {
-  /** Where they began, with `FIBER_ORIGINS`. */
+  /** The leaked fibers, with their origins if `FIBER_ORIGINS` is set. */
   readonly fibers: ReadonlyArray<string>
   readonly owed: number
-  /** Where they lead. */
+  /** The remote ends of the open sockets. */
   readonly sockets: ReadonlyArray<string>
 }

@@ -1,4 +1,7 @@
-/** Who leads what, seen from outside after each event, and told to checkers and biases as the machines' own shells tell it. */
+/**
+ * Inspects leadership after each event, and reports it to the checkers and biases with the same observations as the
+ * state machine simulator.
+ */
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
@@ -11,7 +14,10 @@ import { ReplicaWatch } from "./ReplicaWatch.ts"
 import type { ServerNode, Services } from "./ServerNode.ts"
 import { takeRan } from "./SimProcess.ts"
 
-/** One process, and what it was last seen to lead. Looked at after each of its events, so nothing in here makes a string or a list. */
+/**
+ * One process, and what it led at the last check. It is checked after each of its events, so the check must not
+ * allocate strings or lists.
+ */
 interface Seen {
   readonly store: MetadataStore["Service"]
   readonly log: MetadataLog["Service"]
@@ -51,7 +57,7 @@ export class ServerRoles {
     }
   }
 
-  /** What the node knew has gone with its disk. */
+  /** Forgets a node's state, which was lost with its disk. */
   wiped(node: number): void {
     this.#watch.wiped(node)
     this.#metadata.wiped(node)
@@ -88,11 +94,11 @@ export class ServerRoles {
     for (const partition of partitions.all()) {
       if ((starts.get(partition) ?? 0) === partition.logStartOffset) continue
       starts.set(partition, partition.logStartOffset)
-      this.#kernel.trace(node, () => `${partition.topic}/${partition.partition} begins at ${partition.logStartOffset}`)
+      this.#kernel.trace(node, () => `${partition.topic}/${partition.partition} starts at ${partition.logStartOffset}`)
     }
   }
 
-  /** A node alone leads whatever it has in the epoch that it always had. */
+  /** Reports new partition leaders. A single node is skipped, because it always leads in the same epoch. */
   #atLeaders(node: number, incarnation: number, { partitions, epochs }: Seen): void {
     if (partitions.replication === undefined) return
     for (const { shell } of partitions.replication.hosting.hosted.values()) {

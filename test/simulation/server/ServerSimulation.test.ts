@@ -1,4 +1,7 @@
-/** A seed is a run, in this process and in another one; the first seeds pass, and so does each that once failed. */
+/**
+ * Checks that a seed reproduces its run, also in another process, and that the first seeds and all regression seeds
+ * pass.
+ */
 import { spawnSync } from "node:child_process"
 import { readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
@@ -9,12 +12,12 @@ import { Trace } from "../kernel/Trace.ts"
 import { runSimulation } from "./ServerSimulation.ts"
 
 interface KeptSeed extends Job {
-  /** What was wrong. */
+  /** The bug that the seed found. */
   readonly why: string
 }
 
 const FIRST_SEEDS = 8
-/** Faults that did not exist when the seeds were kept. */
+/** Faults that the regression seeds were recorded without. */
 const ADDED_LATER = [
   "restoresSnapshot=false",
   "damageEveryMs=0",
@@ -36,14 +39,14 @@ const pass = (job: Job): RunResult => {
 describe("the same seed", () => {
   const seeds = [2, 11]
 
-  it("is the same run to the last byte, whatever ran before it", () => {
+  it("reproduces its run exactly, whatever ran before", () => {
     const once = seeds.map((seed) => pass({ seed, sets: [] }))
     const again = [...seeds].reverse().map((seed) => pass({ seed, sets: [] }))
     expect(again.reverse()).toEqual(once)
     expect(once[0]!.hash).not.toBe(once[1]!.hash)
   })
 
-  it("has the same history in another process, byte by byte", () => {
+  it("produces the same trace in another process", () => {
     for (const seed of seeds) {
       const { stdout } = spawnSync(
         process.execPath,
@@ -65,17 +68,17 @@ describe("the same seed", () => {
 
 describe("seeds", () => {
   it.each(Array.from({ length: FIRST_SEEDS }, (_, i) => i + 1))("%i passes", (seed) => void pass({ seed, sets: [] }))
-  it("one passes in which a node loses its disk", () => {
+  it("a run passes in which a node loses its disk", () => {
     const faults = ["faultEveryMs=1000", "crashWeight=0", "crashAllWeight=0", "wipeWeight=5", "wipesMax=1"]
     const sets = ["voters=3", "replicationFactor=3", "reassignEveryMs=0", "removesNode=false", "bias=none", ...faults]
     expect(pass({ seed: 1, sets: [...ADDED_LATER, ...sets] }).coverage).toMatchObject({ "fault.wipe": 1 })
   })
-  it("one passes in which a disk is lost while a node is drained", () => {
+  it("a run passes in which a disk is lost while a node is drained", () => {
     const sets = [...FOUR_CALM, "removesNode=true", "removesDead=false", "wipesInMove=true"]
     const counts = { "fault.wipeInMove": 1, "operator.a node is drained": 1, "operator.a node is taken in again": 1 }
     expect(pass({ seed: 1, sets }).coverage).toMatchObject(counts)
   })
-  it("one passes in which a replica lags in a move and a disk is lost after it", () => {
+  it("a run passes in which a replica lags during a reassignment and a disk is lost afterward", () => {
     const alone = ["wipesInMove=false", "removesNode=false", "membershipEveryMs=0", "uncleanElections=false"]
     const { coverage } = pass({
       seed: 1,
@@ -83,12 +86,12 @@ describe("seeds", () => {
     })
     expect(coverage).toMatchObject({ "fault.wipeAfterMove": 1 })
   })
-  it("one passes in which a dead node is given up", () => {
+  it("a run passes in which a dead node is removed", () => {
     const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, "removesNode=true", "removesDead=true"] })
     expect(coverage).toMatchObject({ "operator.a node is given up": 1, "operator.a node is taken in again": 1 })
   })
   it.each(["fillsDisk", "stallsDisk"])(
-    "one passes with %s, and records are written while the node is sick",
+    "a run passes with %s, and records are written while the node is unhealthy",
     (fault) => {
       const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, ...ADDED_LATER, "minInSync=2", `${fault}=true`] })
       expect(coverage["client.written beside a sick node"]).toBeGreaterThan(0)

@@ -1,10 +1,11 @@
 /**
- * One run of the server's own layers: a cluster, clients, faults and checkers from a seed and its options, as `Simulation.ts` runs
- * the machines alone.
+ * One run of the server simulator: a cluster, clients, faults and checkers, derived from a seed and its options.
+ * `Simulation.ts` does the same for the state machines alone.
  *
- * First the safety phase: faults act and clients work. Then faults heal, and what a sick node leaves writable must be
- * (`Sickness`). Then that node is cured too, clients stop, and within `livenessMs` the nodes must
- * have come to rest, logs byte-equal, with all that was acknowledged; and a stop in order must leave nothing behind.
+ * In the safety phase, faults occur while clients work. Then the faults heal, and every partition with a healthy
+ * majority must become writable (`Sickness`). Then the unhealthy node recovers too and the clients stop. Within
+ * `livenessMs` the nodes must converge on byte-identical logs that contain every acknowledged record. Finally, a
+ * graceful stop must leak nothing.
  */
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Cause, Context, Effect, Exit, type Scope } from "effect"
@@ -37,9 +38,12 @@ const REST_CHECK_MS = 50
 const FORMATION_MS_MAX = 3_000
 const READ_MS = 20_000
 const STOP_MS = 5_000
-/** An empty disk is taken for a second node of its id until the connections of the machine that lost power are found silent. */
+/**
+ * A node with an empty disk is treated as a duplicate of its id until the connections of the host that lost power time
+ * out.
+ */
 const TWIN_MS = 20_000
-/** So much longer faults act and clients work, at most, until a node that is removed is back. */
+/** The maximum extension of the safety phase while a removed node has not rejoined. */
 const REMOVAL_MS = 3_000
 
 export const runSimulation: RunSimulation = (seed, options, { trace }) =>
@@ -121,7 +125,7 @@ class Run {
     this.#cluster.start()
     this.#faults.start()
     this.#serverFaults.start()
-    // In the worst of worlds there is never a topic: that is a run, too.
+    // With severe faults the topics may never be created, which is a valid run too.
     while (!this.#workload.topicsMade() && this.#kernel.nowMs() < FORMATION_MS_MAX) {
       this.#run(this.#kernel.nowMs() + REST_CHECK_MS)
     }
@@ -147,7 +151,7 @@ class Run {
     sickness.check(this.#clients, twinMs, (untilMs) => this.#run(untilMs))
     sickness.cureAll()
     const deadline = this.#kernel.nowMs() + livenessMs + twinMs
-    this.#until(deadline, () => (this.#workload.topicsMade() ? undefined : "the topics cannot be made"))
+    this.#until(deadline, () => (this.#workload.topicsMade() ? undefined : "the topics cannot be created"))
     this.#workload.stop()
     this.#until(deadline, () => this.#removal.awaited ?? this.#damage.lacking())
     this.#status.stopOneNode((missing) => this.#until(deadline, missing))
@@ -164,16 +168,16 @@ class Run {
         const partition = Context.get(services!, Partitions).find(place.topic, place.partition)
         return partition === undefined ? [] : [{ node, partition, process: process! }]
       })
-      // Coordinators write on their own: what is the same is what all had when the first was read.
+      // Coordinators keep writing, so compare only the records that all replicas had when the first was read.
       const end = Math.min(...replicas.map(({ partition }) => partition.highWatermark))
       const logs = new Map<number, Uint8Array>()
       for (const { node, partition, process } of replicas) {
-        // A replica that a late move adds knows of records that still wait for room in its WAL.
+        // A replica added by a late reassignment may have records that are still waiting for WAL space.
         this.#until(this.#kernel.nowMs() + READ_MS, () =>
           partition.store.deleted || partition.store.logEndOffset >= end ? undefined : `node ${node} stores too little`
         )
         const log = this.#finish(`the log of node ${node}`, logOf(partition, end), process)
-        // A move that was asked for late may take a replica away while the logs are read.
+        // A late reassignment may remove a replica while the logs are being read.
         if (!partition.store.deleted) logs.set(node, log)
       }
       compareLogs(place, logs, Math.max(...replicas.map(({ partition }) => partition.store.cleanedOffset)))
@@ -184,7 +188,7 @@ class Run {
     }
   }
 
-  /** Time passes until nothing is missing any more. */
+  /** Advances time until `missing` returns undefined. */
   #until(deadline: number, missing: () => string | undefined): void {
     let what = missing()
     while (what !== undefined && this.#kernel.nowMs() < deadline) {
@@ -195,7 +199,7 @@ class Run {
     throw new Violation("liveness", `${this.#kernel.options.livenessMs} ms after everything was healed: ${what}`)
   }
 
-  /** The result of an effect that must succeed, on a node or on a client of its own. */
+  /** Runs an effect that must succeed, on a node or on a new client, and returns its result. */
   #finish<A, E>(what: string, effect: Effect.Effect<A, E, Scope.Scope>, on?: SimProcess): A {
     const { nodes, network } = this.#cluster
     const process = on ?? this.#cluster.makeClient().process
@@ -212,7 +216,7 @@ class Run {
     throw new Violation("unreadable", `${what}: ${cause} (${nodes.length} nodes)`)
   }
 
-  /** One after the other, as somebody does it who takes a cluster down. */
+  /** Stops the nodes one after another, as an operator would. */
   stop(): void {
     for (const node of this.#cluster.nodes) {
       let left: Left | undefined
@@ -226,7 +230,7 @@ class Run {
       const { fibers, owed, sockets } = left!
       if (fibers.length + owed + sockets.length === 0) continue
       const text = `${fibers.length} fibers (${fibers.join("; ")}), ${owed} timers, sockets ${sockets.join(", ")}`
-      throw new Violation("left-behind", `node ${node.node} has stopped, and leaves ${text}`)
+      throw new Violation("left-behind", `node ${node.node} has stopped, but leaks ${text}`)
     }
   }
 
@@ -243,6 +247,6 @@ class Run {
     if (alarm !== undefined) throw new Violation("false-alarm", alarm)
     if (complaints.length > 0) throw new Violation("error-logged", complaints[0]!)
     if (end === "events")
-      throw new Violation("busy loop", `${eventsMax} events did not bring the world to ${untilMs} ms`)
+      throw new Violation("busy loop", `${eventsMax} events did not advance the simulation to ${untilMs} ms`)
   }
 }

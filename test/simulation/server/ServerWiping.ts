@@ -1,9 +1,9 @@
 /**
- * Which disk of the server's nodes may be lost without breaking a promise, and its loss in the middle of a move: one a run, and one that
- * every quorum can spare (rule 18).
+ * Decides which disk may be lost without breaking a guarantee, and loses one during a reassignment. A run loses at most
+ * one disk, and only one that every quorum can spare (rule 18).
  *
- * With `wipesInMove` or a dead node, moves go to three replicas or more until the controller knows of the loss. `LaggingMove` loses a
- * disk of two.
+ * With `wipesInMove` or a dead node, reassignments target three or more replicas until the controller knows of the
+ * loss. `LaggingMove` loses one disk of two.
  */
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { countedReplicas, majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
@@ -20,9 +20,9 @@ import type { Client, ServerCluster } from "./ServerCluster.ts"
 import type { ServerNode } from "./ServerNode.ts"
 import type { ServerRoles } from "./ServerRoles.ts"
 
-/** Mean time between two looks for a move: short enough to meet each of its steps. */
+/** The mean interval between checks for a reassignment, short enough to hit each of its steps. */
 const LOOK_MS = 10
-/** The smallest set that has a majority without one of them. */
+/** The smallest replica set that keeps a majority after losing one member. */
 const SPARING = 3
 
 const canSpareOne = (members: number): boolean => members - 1 >= majorityOf(members)
@@ -39,19 +39,22 @@ export const controllerOf = ({ nodes }: ServerCluster): ServerNode | undefined =
 const votersAt = ({ services }: ServerNode): number =>
   Context.get(services!, MetadataLog).quorum().configuration.voters.length
 
-/** Files are damaged only in runs that lose no disk: together these faults can take the last copy of a record. */
+/**
+ * Whether the run damages files. Only runs that lose no disk do, because both faults together can destroy the last copy
+ * of a record.
+ */
 export const drawsDamage = (options: Options): boolean =>
   options.damageEveryMs > 0 &&
   options.replicationFactor >= SPARING &&
   !(options.wipesInMove || options.removesNode || options.uncleanElections)
 
-/** The fewest replicas that an operator may ask for now. */
+/** Returns the lowest number of replicas that an operator may request now. */
 export const fewestReplicas = ({ kernel: { options }, nodes }: ServerCluster): number => {
   if (drawsDamage(options)) return SPARING
   if (hasLaggingMove(options)) return 2
   const loses = options.wipesInMove || (options.removesNode && options.removesDead)
   if (!loses || options.replicationFactor < SPARING) return 1
-  // A node serves when its registration is committed.
+  // A node is ready once its registration is committed.
   return nodes.some(({ wipes, services }) => wipes > 0 && services !== undefined) ? 1 : SPARING
 }
 
@@ -66,13 +69,13 @@ export class ServerWiping {
     this.#roles = roles
   }
 
-  /** Of a node that is down. */
+  /** Wipes the disk of a node that is down. */
   wipe(node: number): void {
     this.#cluster.node(node).wipe()
     this.#roles.wiped(node)
   }
 
-  /** In a run in which nobody moves anything. */
+  /** Whether a disk may be lost in a run without reassignments. */
   mayWipeAtRest(): boolean {
     const { options } = this.#cluster.kernel
     return (
@@ -83,11 +86,14 @@ export class ServerWiping {
     )
   }
 
-  /** For good. Of two replicas the other one is enough when nothing changes their set (I5). */
+  /**
+   * Whether a node may fail permanently. With two replicas, the survivor is enough as long as the replica set does not
+   * change.
+   */
   mayDie(): boolean {
     const { replicationFactor, reassignEveryMs } = this.#cluster.kernel.options
     if (replicationFactor >= SPARING) return this.#allSpareOne(() => false)
-    // The coordinators' topics are on their way to three.
+    // The internal topics are growing to three replicas.
     const isPair = (topic: string) => !topic.startsWith("__")
     return replicationFactor === 2 && reassignEveryMs === 0 && this.#allSpareOne(isPair)
   }
@@ -123,7 +129,10 @@ export class ServerWiping {
     }).start()
   }
 
-  /** From some moment of the run on it waits for a move, an operator's or that of a node that is drained. */
+  /**
+   * Starting at a random time, waits for a reassignment, by an operator or for a drained node, and wipes a disk during
+   * it.
+   */
   start(): void {
     const { kernel, nodes } = this.#cluster
     const { wipesInMove, replicationFactor, removesNode, removesDead, safetyMs, downMs } = kernel.options

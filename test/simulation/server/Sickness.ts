@@ -1,8 +1,8 @@
 /**
- * The invariant "a partition with a healthy majority becomes writable in bounded time".
+ * Checks the invariant "a partition with a healthy majority becomes writable in bounded time".
  *
- * A fault that leaves a node or a replica sick declares it here. After all other faults have healed, and while the sickness
- * lasts, a client writes with acks=all to each partition that has enough healthy replicas. Only then are the sick cured.
+ * A fault that leaves a node or a replica unhealthy declares it here. After all other faults have healed, a client
+ * writes with acks=all to each partition that has enough healthy replicas. Only then do the unhealthy ones recover.
  */
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { countedReplicas, majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
@@ -19,20 +19,20 @@ import { imageAt } from "./ServerWiping.ts"
 
 export interface Sick {
   readonly node: number
-  /** Only this replica of the node. Without it, the whole node is sick, its vote in the metadata log included. */
+  /** The only affected replica. If absent, the whole node is unhealthy, including its vote in the metadata log. */
   readonly place?: Place
   /** How long the node may take to notice. It is added to the bound. */
   readonly detectMs?: number
   /** True while more writes are needed to make the node notice. */
   readonly isLatent?: () => boolean
-  /** Ends the sickness. Leave it out if the cluster has to heal it. */
+  /** Ends the fault. Omit it if the cluster has to heal by itself. */
   readonly cure?: () => void
 }
 
 const WRITABLE_MS = 5_000
 const CHECK_MS = 50
 const REQUEST_MS = 500
-/** Per partition, and together more than a simulated log has allocated ahead. */
+/** Per partition. Together the probes exceed the space that a simulated log has preallocated. */
 const PROBES_MAX = 24
 const PROBE_BYTES = 30_000
 
@@ -54,7 +54,7 @@ const hasFailed = ({ services }: ServerNode, place: Place): boolean =>
 export class Sickness {
   readonly #sick = new Set<Sick>()
 
-  /** Returns the function that cures it early. */
+  /** Declares a fault, and returns a function that ends it early. */
   declare(sick: Sick): () => void {
     this.#sick.add(sick)
     return () => {
@@ -67,7 +67,7 @@ export class Sickness {
     this.#sick.clear()
   }
 
-  /** `graceMs` is added to the bound. `run` lets time pass. */
+  /** Checks the invariant. `graceMs` is added to the bound, and `run` advances time. */
   check(world: ClientWorld, graceMs: number, run: (untilMs: number) => void): void {
     if (this.#sick.size === 0) return
     const { cluster } = world
@@ -84,14 +84,14 @@ export class Sickness {
     })
     const fail = (what: string): never => {
       const nodes = [...this.#sick].map(({ node }) => node)
-      throw new Violation("healthy-majority", `${what} after ${boundMs} ms, with only node ${nodes} sick`)
+      throw new Violation("healthy-majority", `${what} after ${boundMs} ms, although only node ${nodes} is unhealthy`)
     }
     for (let open = probes; open.length > 0; ) {
       run(kernel.nowMs() + CHECK_MS)
       if (broken !== undefined) throw broken
       open = open.filter(({ place, left }) => left > 0 && this.#hasHealthyMajority(world, place))
       const late = open.find(({ deadlineMs }) => kernel.nowMs() > deadlineMs)
-      if (late !== undefined) fail(`${nameOf(late.place)} takes no records`)
+      if (late !== undefined) fail(`${nameOf(late.place)} accepts no records`)
     }
     for (const { process } of clients) {
       cluster.network.died(process, true)
@@ -132,7 +132,10 @@ export class Sickness {
     )
   }
 
-  /** Coordinators take no produce, so for all partitions: a node that knows of its disk problem neither leads nor is in sync. */
+  /**
+   * Returns a partition that a node with a known disk problem still leads or is in sync for. This also covers the
+   * internal topics, which cannot be probed with Produce.
+   */
   #heldBySick(world: ClientWorld): string | undefined {
     const image = this.#newest(world)?.image
     for (const { node, place } of this.#sick) {
@@ -141,7 +144,7 @@ export class Sickness {
         for (const { partition, leader, isr } of partitions) {
           if (leader !== node && !isr.includes(node)) continue
           if (this.#hasHealthyMajority(world, { topic, partition }))
-            return `${topic}/${partition} counts on node ${node}`
+            return `${topic}/${partition} still depends on node ${node}`
         }
       }
     }
@@ -153,7 +156,10 @@ export class Sickness {
     return views.sort((a, b) => b.image.offset - a.image.offset)[0]
   }
 
-  /** Of the metadata log's voters and of the partition's replicas. While no node serves, the nodes are counted instead. */
+  /**
+   * Whether both the metadata voters and the partition's replicas have a healthy majority. While no node is ready,
+   * nodes are counted instead.
+   */
   #hasHealthyMajority(world: ClientWorld, place: Place): boolean {
     const { cluster, options } = world
     const isSick = (node: number, of?: Place) =>

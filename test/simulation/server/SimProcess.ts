@@ -1,11 +1,12 @@
 /**
- * One process in a simulated world: from its start to its end, with everything that Node and Effect would give it.
+ * One simulated process from start to exit, with everything that Node and Effect would provide.
  *
- * Its event loop is Node's as far as programs can rely on it: callbacks run one at a time, what they put off until "after this
- * one" runs before anything else, the next round after what came meanwhile. Nothing runs but in an event of the world's heap, so a
- * seed is a run. A process that is paused does its overdue work when it wakes; one that has died does nothing ever again.
+ * Its event loop matches Node's guarantees: callbacks run one at a time, work deferred until after a callback runs
+ * before anything else, and the next tick runs after the events that arrived meanwhile. Code runs only inside an event
+ * of the simulation's heap, so a seed determines the run. A paused process does its overdue work when it resumes, and a
+ * dead process never runs again.
  *
- * `running` is the process whose callback runs now: what the server takes from `io/Runtime` is that one's.
+ * `running` is the process whose callback is running. `io/Runtime` delegates to it.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -16,29 +17,29 @@ import type { Kernel } from "../kernel/Kernel.ts"
 import { NodeClock } from "../kernel/NodeClock.ts"
 import type { Timer } from "../World.ts"
 
-/** Between two rounds of a loop that has something to do. */
+/** The time between two ticks of a busy event loop. */
 const ROUND_MS = 0.01
-/** The wall clock at the beginning of each world. */
+/** The wall clock at the start of each run. */
 const EPOCH_MS = Date.UTC(2030, 0, 1)
-/** What Node's timers cannot do better than. */
+/** The resolution of Node's timers. */
 const TIMER_MS_MIN = 1
 
 const STACK_LINES = 80
-/** Costs many times what a run does: `FIBER_ORIGINS=1` for a seed that leaves fibers behind. */
+/** Set `FIBER_ORIGINS=1` to debug a seed that leaks fibers. It makes a run many times slower. */
 const ORIGINS = process.env.FIBER_ORIGINS !== undefined
 
 let running: SimProcess | undefined
-/** Whose callbacks have run since somebody asked. */
+/** The processes whose callbacks have run since the last `takeRan`. */
 let ran: Array<SimProcess> = []
 
-/** Those whose state may have changed since the last call. */
+/** Returns the processes whose state may have changed since the last call. */
 export const takeRan = (): ReadonlyArray<SimProcess> => {
   const taken = ran
   if (taken.length > 0) ran = []
   return taken
 }
 
-/** The product's own lines of this moment's stack. */
+/** Returns the product's frames of the current stack. */
 const callers = (): string => {
   const before = Error.stackTraceLimit
   Error.stackTraceLimit = STACK_LINES
@@ -49,7 +50,7 @@ const callers = (): string => {
 }
 
 const here = (): SimProcess => {
-  assert(running !== undefined, "whoever asks for the time, a turn or chance must belong to a process")
+  assert(running !== undefined, "the clock, the event loop and randomness must be used from a simulated process")
   return running
 }
 
@@ -63,23 +64,23 @@ export const simulatedRuntime: Runtime = {
 }
 
 export interface ProcessSettings {
-  /** Its column in the history; a machine's number in the network. */
+  /** The process's column in the trace, and its host number in the network. */
   readonly machine: number
   readonly random: Prng
-  /** Its clock's milliseconds in one of the world. */
+  /** The milliseconds that its clock advances per simulated millisecond. */
   readonly clockRate: number
 }
 
 export class SimProcess {
   readonly machine: number
   readonly random: Prng
-  /** Fibers that have begun and not ended; with the places where they began, if these are kept. */
+  /** The running fibers, with their origins if those are recorded. */
   readonly fibers = new Map<object, string>()
-  /** Timers: a process that has ended in order leaves none. */
+  /** The number of pending timers, which must be 0 after a graceful stop. */
   owed = 0
-  /** Under way at the disk. Whoever waited for one may have given up; the system ends it all the same. */
+  /** The number of disk calls in progress. The system completes a call even if its caller has stopped waiting. */
   diskCalls = 0
-  /** What somebody has set the time of day by. */
+  /** The amount by which the wall clock has been changed. */
   wallOffsetMs = 0
   readonly #kernel: Kernel
   readonly #clock: NodeClock
@@ -107,7 +108,7 @@ export class SimProcess {
     return Math.trunc(this.#clock.nowMs() * 1_000)
   }
 
-  /** Runs `action` as a callback of this process; what it put off until after it has run when this returns. */
+  /** Runs `action` as a callback of this process, followed by the work that it deferred. */
   call<A>(action: () => A): A {
     assert(this.#alive, "a dead process must not be called")
     const before = running
@@ -115,7 +116,7 @@ export class SimProcess {
     if (ran.at(-1) !== this) ran.push(this)
     try {
       const result = action()
-      // Inside another callback of the same process its end is not this one's.
+      // In a nested call, the deferred work runs when the outer callback ends.
       if (before !== this) for (let next = this.#after.shift(); next !== undefined; next = this.#after.shift()) next()
       return result
     } finally {
@@ -123,7 +124,7 @@ export class SimProcess {
     }
   }
 
-  /** Something comes from outside: now, when the process wakes, or never. */
+  /** Delivers an external event: now, when a paused process resumes, or never if it is dead. */
   receive(action: () => void): void {
     if (!this.#alive) return
     if (this.paused) this.#overdue.push(action)
@@ -151,9 +152,9 @@ export class SimProcess {
     }
   }
 
-  /** What a callback puts off runs before the next callback of the same round. */
+  /** Runs a callback, and then its deferred work, before the next callback of the same tick. */
   #separately(callback: () => void): void {
-    // It may have ended by one of the callbacks before.
+    // An earlier callback may have ended the process.
     if (this.#alive) callback()
     for (let next = this.#after.shift(); next !== undefined; next = this.#after.shift()) next()
   }
@@ -175,7 +176,7 @@ export class SimProcess {
     this.#clock.pause()
   }
 
-  /** What came meanwhile comes now, in order, each in its own event. */
+  /** Resumes the process, and delivers the events that arrived meanwhile in order, each as its own event. */
   resume(): void {
     this.#clock.resume()
     for (const action of this.#overdue.splice(0)) this.#kernel.after(0, "overdue", () => this.receive(action))
@@ -189,10 +190,10 @@ export class SimProcess {
     this.#after.length = 0
   }
 
-  /** What every fiber of this process has: its clock, its chance, its loop, and a count of itself. */
+  /** The context of every fiber in this process: its clock, randomness, scheduler and fiber tracking. */
   readonly context: Context.Context<never> = Context.empty().pipe(
     Context.add(Clock.Clock, this.#effectClock()),
-    // In the shared one a client that has died would keep its whole world in memory.
+    // With the shared registry, a dead client would keep its whole simulation in memory.
     Context.add(Fibers, new FiberRegistry()),
     Context.add(Random.Random, {
       nextIntUnsafe: () =>

@@ -1,11 +1,11 @@
-/** The ends of simulated connections as `io/Net` and `io/NetClient` describe sockets. */
+/** Adapts the ends of simulated connections to the socket interfaces of `io/Net` and `io/NetClient`. */
 import type { NetSocket, SocketEvents } from "@chronik-effect/server/io/Net.ts"
 import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/server/io/NetClient.ts"
 import type { End } from "./Tcp.ts"
 
 const NOTHING = new Uint8Array(0)
 
-/** A socket that was accepted: it reads into memory of its owner's. */
+/** Returns an accepted socket, which reads into its owner's buffer. */
 export const acceptedSocket = (end: End, remoteAddress: string, remotePort: number): NetSocket => ({
   remoteAddress,
   remotePort,
@@ -37,7 +37,7 @@ export const acceptedSocket = (end: End, remoteAddress: string, remotePort: numb
   destroy: () => end.close("it was closed locally")
 })
 
-/** A socket that this process opened: what comes is fresh memory. */
+/** Returns an outgoing socket, which delivers received data in new buffers. */
 export const openedSocket = (end: End, handlers: ClientSocketHandlers): ClientSocket => {
   end.start({
     data: (bytes) => {

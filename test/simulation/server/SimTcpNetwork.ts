@@ -1,9 +1,10 @@
 /**
- * The machines' network: who listens where, connections between them, and what faults do to those.
+ * The simulated TCP network: listeners, connections between hosts, and network faults.
  *
- * A packet that meets a cut link is sent again by its kernel until the cut ends: bytes of a connection are late, never lost. Whoever
- * connects into a cut waits for his own deadline. A process that is killed leaves a kernel that says so to its peers; a machine
- * without power says nothing, and only when it is back its peers learn that their connections are gone.
+ * A packet sent over a partitioned link is retransmitted until the link heals, so a connection's bytes are delayed but
+ * never lost. A connection attempt over such a link waits for its own timeout. If a process is killed, its kernel
+ * resets its connections. A host without power sends nothing, and its peers learn that their connections are gone only
+ * when it is back.
  */
 import { crc32 } from "node:zlib"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -18,7 +19,7 @@ import type { SimProcess } from "./SimProcess.ts"
 import { acceptedSocket, openedSocket } from "./SimSockets.ts"
 import { End, type Path } from "./Tcp.ts"
 
-/** After which a kernel sends again what nobody has confirmed. */
+/** The retransmission timeout. */
 const RESEND_MS = 200
 /** A healthy network's delays. */
 const CALM_MS = 0.5
@@ -28,7 +29,7 @@ type Chances = Pick<Options, "delayMs" | "jitterMs" | "tailChance" | "tailMs" | 
 class Link {
   cuts = 0
   slowness = 1
-  /** Called when the last cut ends. */
+  /** Callbacks to run when the link heals. */
   held: Array<() => void> = []
   readonly from: number
   readonly to: number
@@ -57,7 +58,7 @@ export class SimTcpNetwork implements FaultyNetwork {
   readonly #links: Array<Link> = []
   readonly #bound = new Map<string, Bound>()
   readonly #powerless = new Set<number>()
-  /** By machine: how often its power has failed. */
+  /** By host: the number of power failures. */
   readonly #losses = new Map<number, number>()
   #connections = new Set<Connection>()
   #chances: Chances
@@ -69,7 +70,7 @@ export class SimTcpNetwork implements FaultyNetwork {
     this.#chances = chances
   }
 
-  /** The machines at the other ends of a process's open connections. */
+  /** Returns the remote hosts of a process's open connections. */
   openSockets(process: SimProcess): ReadonlyArray<string> {
     return [...this.#connections].flatMap(({ from, to }) => [
       ...(from.process === process && from.isOpen ? [`to ${to.process.machine}`] : []),
@@ -77,7 +78,7 @@ export class SimTcpNetwork implements FaultyNetwork {
     ])
   }
 
-  // --- what a process sees
+  // --- the interface for processes
 
   /** Runs an effect in a process, whose ports and addresses are those of this network. */
   run<A, E>(process: SimProcess, effect: Effect.Effect<A, E>): Fiber.Fiber<A, E> {
@@ -134,7 +135,7 @@ export class SimTcpNetwork implements FaultyNetwork {
         const fail = (code: string): void => {
           if (over) return
           over = true
-          mine?.close("it was given up")
+          mine?.close("the attempt was abandoned")
           resume(Effect.fail(new ConnectFailed({ host, port, code })))
         }
         const back = this.#path(machine, process.machine)
@@ -152,8 +153,8 @@ export class SimTcpNetwork implements FaultyNetwork {
             )
           if (bound === undefined) return answer(() => fail("ECONNREFUSED"))
           const [own, theirs] = this.#join(process, there, bound.process, back)
-          // Who has given up by now tells the other side as soon as it knows of this end.
-          if (over) process.receive(() => own.close("it was given up"))
+          // If the caller has given up by now, close the connection as soon as it exists.
+          if (over) process.receive(() => own.close("the attempt was abandoned"))
           mine = own
           const remotePort = this.#nextPort++
           bound.process.receive(() => bound.take(acceptedSocket(theirs, addressOf(process.machine), remotePort)))
@@ -166,7 +167,7 @@ export class SimTcpNetwork implements FaultyNetwork {
           if (over) return
           over = true
           process.cancel(timer)
-          mine?.close("it was given up")
+          mine?.close("the attempt was abandoned")
         })
       })
   }
@@ -181,9 +182,11 @@ export class SimTcpNetwork implements FaultyNetwork {
     return [from, to]
   }
 
-  // --- what happens to machines
+  // --- host failures
 
-  /** The process is dead. `power`: the machine still runs, and closes its connections. */
+  /**
+   * Handles the death of a process. If `power` is true, the host is still running and closes the process's connections.
+   */
   died(process: SimProcess, power: boolean): void {
     for (const [key, bound] of this.#bound) if (bound.process === process) this.#bound.delete(key)
     if (!power) {
@@ -198,7 +201,7 @@ export class SimTcpNetwork implements FaultyNetwork {
     }
   }
 
-  /** What was sent to it meanwhile is sent again, and answered by a kernel that knows of no such connection. */
+  /** Restores a host's power. Packets sent to it meanwhile are retransmitted, and its kernel responds with resets. */
   powered(machine: number): void {
     if (!this.#powerless.delete(machine)) return
     for (const link of this.#links) if (link.to === machine && link.cuts === 0) this.#release(link)
@@ -219,7 +222,7 @@ export class SimTcpNetwork implements FaultyNetwork {
     this.#link(from, to).slowness = times
   }
 
-  /** All connections between two machines end at both sides. */
+  /** Resets all connections between two hosts, at both ends. */
   reset(a: number, b: number): void {
     for (const { from, to } of this.#connections) {
       const ends = [from.process.machine, to.process.machine]
@@ -262,7 +265,10 @@ export class SimTcpNetwork implements FaultyNetwork {
     return this.#losses.get(machine) ?? 0
   }
 
-  /** One direction of one connection: first in, first out. What a machine without power would have to send again is lost with all behind it. */
+  /**
+   * Returns one direction of a connection, in FIFO order. A packet that a host without power would have to retransmit
+   * is lost, with all later ones.
+   */
   #path(from: number, to: number): Path {
     const link = this.#link(from, to)
     let packets: Array<{ arrived: boolean; readonly arrive: () => void; readonly losses: number }> = []
@@ -300,7 +306,7 @@ export class SimTcpNetwork implements FaultyNetwork {
   #delayMs(): number {
     const { delayMs, jitterMs, tailChance, tailMs, lossChance } = this.#chances
     const jitter = exponential(this.#random, jitterMs)
-    // Everything behind a late packet is late, too.
+    // A late packet delays all later ones.
     const tail = this.#random.chance(tailChance / 8) ? exponential(this.#random, tailMs) : 0
     return delayMs + jitter + tail + (this.#random.chance(lossChance / 8) ? RESEND_MS : 0)
   }

@@ -20,7 +20,7 @@ import type { Services } from "./ServerNode.ts"
 
 const POLL_MS = 200
 const TIMEOUT_MS = 1_500
-/** Clocks of simulated machines drift. */
+/** The clocks of simulated hosts drift. */
 const LAG_MS = FOLLOWER_LAG_MS_MAX * 1.1
 const RULE = "healthy-but-fragile"
 
@@ -66,7 +66,10 @@ export class StatusWatch {
     this.#client.run(poll, (exit) => broken(exit._tag === "Failure" ? exit.cause : Cause.empty))
   }
 
-  /** `until` lets time pass while its argument names something that is missing, and fails after a deadline. */
+  /**
+   * Stops one node at the first healthy status. `until` advances time while its argument returns a reason, and fails
+   * after a deadline.
+   */
   stopOneNode(until: (missing: () => string | undefined) => void): void {
     const { cluster } = this.#world
     if (this.#client === undefined) return
@@ -117,7 +120,7 @@ export class StatusWatch {
       for (const node of replicas) {
         const { services } = cluster.node(node)
         const replica = services && Context.get(services, Partitions).find(topic, partition)
-        // A fault or a move may have replaced the replica while the status was read.
+        // A fault or a reassignment may have replaced the replica while the status was being read.
         if (replica === undefined || !asked.committed.has(replica)) continue
         const offset = due.get(keyOf(replica)) ?? 0
         if (replica.logEndOffset >= offset) continue

@@ -1,29 +1,29 @@
 /**
- * One TCP connection between two simulated processes, as their kernels see it: bytes in order, a bounded number of them under way,
- * an end or a reset.
+ * One TCP connection between two simulated processes, as their kernels see it: ordered bytes, a bounded window, and a
+ * close or a reset.
  *
- * A kernel takes what is written while it has room, and copies it then; what it has no room for stays the writer's memory, which
- * must not change until it is taken. So a server that gives memory back too early shows it in its peer's bytes.
+ * A kernel copies written bytes while it has buffer space. Other bytes stay in the writer's memory, which must not
+ * change until they are copied. So if a server releases memory too early, its peer receives wrong bytes.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { SimProcess } from "./SimProcess.ts"
 
-/** What a kernel keeps for a peer that does not read. */
+/** The bytes that a kernel buffers for a peer that is not reading. */
 const KERNEL_BYTES_MAX = 256 * 1024
 
-/** Read bytes that are worth telling the writer of. */
+/** The number of bytes read that triggers a window update. */
 const ROOM_BYTES = KERNEL_BYTES_MAX / 8
 
-/** Calls of an end to its owner, each in a callback of the owner's process. */
+/** The callbacks from a connection end to its owner. Each runs as a callback of the owner's process. */
 export interface EndOwner {
-  /** False: no more until `resume`. May take a part only: the number of bytes taken. */
+  /** Delivers bytes. Returns how many were consumed, and `more: false` to pause until `resume`. */
   readonly data: (bytes: Uint8Array) => { readonly taken: number; readonly more: boolean }
   readonly ended: () => void
-  /** Once, last. */
+  /** Called once, after all other callbacks. */
   readonly closed: (reason: string) => void
 }
 
-/** How bytes get from one machine to another. Calls `arrive` once, in the order of the calls, or never. */
+/** Transports packets from one host to another. Calls each `arrive` at most once, in order. */
 export interface Path {
   readonly carry: (label: string, arrive: () => void, bytes?: Uint8Array) => void
 }
@@ -41,11 +41,11 @@ export class End {
   readonly #random: Prng
   #written: Array<Written> = []
   #unsent = 0
-  /** Taken by the kernel, not yet read by the peer, as far as that has told. */
+  /** Bytes that the kernel has accepted and the peer has not yet reported as read. */
   #inKernel = 0
-  /** Read, and the peer does not know it yet. */
+  /** Bytes read but not yet reported to the peer. */
   #read = 0
-  /** What the running callback has written leaves together. */
+  /** The writes of the running callback, which are sent together. */
   #packet: Array<Uint8Array> = []
   readonly #arrived: Array<Uint8Array> = []
   #reading = false
@@ -54,7 +54,7 @@ export class End {
   #endSent = false
   #peerFinished = false
   #open = true
-  /** The kernel knows it; a process that does not read hears of it when it reads or writes again. */
+  /** A reset that the kernel has received. A process that is not reading notices it at its next read or write. */
   #reset: string | undefined
 
   constructor(process: SimProcess, out: Path, random: Prng) {
@@ -67,12 +67,12 @@ export class End {
     return this.#open
   }
 
-  /** Bytes that the kernel has not taken. */
+  /** The number of bytes that the kernel has not yet accepted. */
   get unsentBytes(): number {
     return this.#unsent
   }
 
-  /** `taken`: once, when the kernel has the bytes, or when it will never have them. */
+  /** Writes bytes. `taken` is called once, when the kernel has copied them or never will. */
   write(bytes: Uint8Array, taken?: () => void): void {
     if (!this.#open || this.#finished) {
       if (taken !== undefined) this.process.afterCallback(taken)
@@ -87,7 +87,7 @@ export class End {
     this.#take()
   }
 
-  /** No more is written. */
+  /** Closes the writing half. */
   finish(): void {
     if (this.#finished || !this.#open) return
     this.#finished = true
@@ -115,7 +115,7 @@ export class End {
     if (this.#packet.length === 1) this.process.afterCallback(() => this.#leave())
   }
 
-  /** Now and then in two packets: a frame may end anywhere. */
+  /** Sends the pending bytes, sometimes as two packets, because a frame may be split anywhere. */
   #leave(): void {
     if (this.#packet.length === 0) return
     const bytes = this.#packet.length === 1 ? this.#packet[0]! : Buffer.concat(this.#packet)
@@ -129,7 +129,7 @@ export class End {
   start(owner: EndOwner): void {
     this.owner = owner
     if (this.#open) this.resume()
-    else this.process.afterCallback(() => owner.closed("it was closed before"))
+    else this.process.afterCallback(() => owner.closed("it was already closed"))
   }
 
   pause(): void {
@@ -140,7 +140,7 @@ export class End {
     this.#reading = true
     const reason = this.#reset
     if (reason !== undefined) return void this.process.nextRound(() => this.close(reason))
-    // Never inside the caller: a socket reads in a turn of its own.
+    // A socket reads in a later tick, never inside the caller.
     if (this.#arrived.length > 0 || this.#peerFinished) this.process.nextRound(() => this.#pump())
   }
 
@@ -157,7 +157,7 @@ export class End {
     this.process.receive(() => this.#pump())
   }
 
-  /** Who writes to an end that is gone is told so. */
+  /** Responds with a reset to a write to a closed end. */
   #refuse(): void {
     this.#out.carry("reset", () => this.peer.reset("ECONNRESET"))
   }
@@ -182,7 +182,7 @@ export class End {
     if (!this.#peerFinished || this.#arrived.length > 0 || !this.#open || !this.#reading) return
     if (this.owner === undefined) return
     this.owner.ended()
-    // As Node does where nobody asked for a half-open connection.
+    // Node does the same unless half-open connections are enabled.
     if (this.#finished && this.#written.length === 0) this.close("the peer closed it")
     else this.finish()
   }
@@ -193,7 +193,7 @@ export class End {
     if (this.#open && this.process.alive) this.process.receive(() => this.#take())
   }
 
-  /** The connection is over at once, whatever was under way. */
+  /** Aborts the connection immediately, discarding data in flight. */
   reset(reason: string): void {
     if (!this.process.alive || !this.#open) return
     this.process.receive(() => {
@@ -202,7 +202,7 @@ export class End {
     })
   }
 
-  /** From the owner's side. What the kernel has taken still leaves. */
+  /** Closes the connection for its owner. Bytes that the kernel has accepted are still sent. */
   close(reason: string): void {
     if (!this.#open) return
     this.#open = false

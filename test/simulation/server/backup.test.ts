@@ -1,4 +1,7 @@
-/** A backup and a restore in the simulated cluster, whose leader dies in the middle of each. The backup's files are real. */
+/**
+ * A backup and a restore in the simulated cluster, each with a leader failure in the middle. The backup's files are
+ * real.
+ */
 import { rmSync } from "node:fs"
 import { createTopic, readableEnd, topicConfigs } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
@@ -42,7 +45,7 @@ const withFailover = <A, E>(
   return { value: exit.value, leader }
 }
 
-it("a backup and a restore survive the death of the leader, and a restore fits into a smaller cluster", () => {
+it("a backup and a restore survive a leader failure, and a restore fits into a smaller cluster", () => {
   const play = (scene: Scene): void => {
     const configs = new Map([
       ["min.insync.replicas", "2"],

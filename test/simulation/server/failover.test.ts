@@ -1,6 +1,6 @@
 /**
- * How long partitions are without a leader when a node's process ends, in a world where nothing else takes time: what is left are the
- * timeouts that somebody waits for, and there must be none.
+ * Measures how long partitions are leaderless after a node's process exits. Everything else is fast in this simulation,
+ * so a long gap means that failover waited for a timeout, which it must not.
  */
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
@@ -16,7 +16,7 @@ import type { ServerNode } from "./ServerNode.ts"
 
 const NODES = 3
 const PARTITIONS = 6
-/** Enough for everybody to be in sync and to lead what it should. */
+/** Long enough for all replicas to be in sync and for the preferred leaders to lead. */
 const CALM_MS = 1_000
 const EVENTS_MAX = 5_000_000
 /** A round trip takes 1 ms here, and a write to the disk less. */
@@ -25,7 +25,7 @@ const LEADERLESS_MS_MAX = 40
 const leadsMetadata = ({ services }: ServerNode): boolean =>
   services !== undefined && Context.get(services, MetadataLog).shared?.leads() === true
 
-/** Partitions that somebody leads who knows what is committed. */
+/** Counts the partitions whose leader has committed its epoch. */
 const led = (nodes: ReadonlyArray<ServerNode>): number => {
   const found = new Set<number>()
   for (const { services } of nodes) {
@@ -40,7 +40,7 @@ const led = (nodes: ReadonlyArray<ServerNode>): number => {
 it.each([
   ["the controller", true],
   ["another node", false]
-])("a node that dies has its partitions led elsewhere before any timeout: %s", (_, isController) => {
+])("the partitions of a killed node fail over before any timeout: %s", (_, isController) => {
   const trace = new Trace()
   const kernel = new Kernel(7, drawOptions(7), trace)
   const tookMs = ServerCluster.simulated(() => {

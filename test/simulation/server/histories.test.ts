@@ -1,4 +1,4 @@
-/** What the clients' histories allow, and what they must see. */
+/** Tests what the client histories allow and what they must detect. */
 import { describe, expect, it } from "vitest"
 import { BankHistory } from "./BankHistory.ts"
 import { OffsetHistory } from "./OffsetHistory.ts"
@@ -14,7 +14,7 @@ describe("records", () => {
   }
   const read = (...ids: ReadonlyArray<string>) => ids.map((id, offset) => ({ id, offset }))
 
-  it("may be read as they were acknowledged, and what had no answer may be there", () => {
+  it("may be read as acknowledged, and unacknowledged ones may be present", () => {
     const history = begun()
     history.read("t/0", 0, 3, read("a", "b", "c"))
     expect(() => history.ends("t/0", 0, 3)).not.toThrow()
@@ -23,7 +23,7 @@ describe("records", () => {
   it.each([
     ["lost", (history: RecordHistory) => history.read("t/0", 0, 2, read("a"))],
     ["lost at the end", (history: RecordHistory) => history.ends("t/0", 0, 1)],
-    ["deleted by nobody", (history: RecordHistory) => history.begins("t/0", 1)],
+    ["deleted without a request", (history: RecordHistory) => history.begins("t/0", 1)],
     ["doubled", (history: RecordHistory) => history.read("t/0", 2, 3, [{ id: "a", offset: 2 }])],
     ["moved", (history: RecordHistory) => history.read("t/1", 0, 1, read("a"))],
     ["reordered", (history: RecordHistory) => history.read("t/0", 0, 1, read("c"))]
@@ -38,7 +38,7 @@ describe("records", () => {
 })
 
 describe("committed offsets", () => {
-  it("do not go back, but for an attempt that nobody answered", () => {
+  it("never move backward, except through an unacknowledged attempt", () => {
     const history = new OffsetHistory()
     for (const offset of [5, 5, 9]) history.committing("g", offset)
     history.committed("g", 9)
@@ -48,13 +48,13 @@ describe("committed offsets", () => {
     history.committed("g", 12)
     expect(() => history.found("g", 5, history.floor("g"))).not.toThrow()
     expect(() => history.found("g", 9, history.floor("g"))).toThrow("12 was acknowledged")
-    expect(() => history.found("g", 13, history.floor("g"))).toThrow("nobody committed more")
+    expect(() => history.found("g", 13, history.floor("g"))).toThrow("no member committed more")
   })
 
-  it("are one member's until it gives the partition up or is forgotten", () => {
+  it("belong to one member until it releases the partition or its session expires", () => {
     const history = new OffsetHistory()
     history.owns("g", "one", 0, 100)
-    expect(() => history.owns("g", "two", 99, 200)).toThrow("has not given it up")
+    expect(() => history.owns("g", "two", 99, 200)).toThrow("has not released it")
     history.owns("g", "two", 100, 200)
     history.givesUp("g", "two")
     history.owns("g", "three", 101, 300)

@@ -1,4 +1,7 @@
-/** What the simulator has found in the server, and what no seed would hit, kept as the few steps that bring it about. */
+/**
+ * Runs the scenarios: the few steps that reproduce a bug which the simulator found in the server, or which no seed
+ * would hit.
+ */
 import { expect, it } from "vitest"
 import { Trace } from "../kernel/Trace.ts"
 import { SCENES } from "./scenes/all.ts"

@@ -1,4 +1,4 @@
-/** Bugs planted in the controller (`core/controller`). */
+/** Mutations of the controller (`core/controller`). */
 import type { Mutation } from "../Mutation.ts"
 import { CONTROLLER_DIES, CRASHES, CUT_OFF, MAJORITY_LOST, NO_FAULTS, QUICK, REASSIGNED } from "./settings.ts"
 
@@ -10,7 +10,7 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "controller: elect the preferred replica whatever it holds",
     rule: "rule 14",
-    what: "Positions decide nothing: the preferred replica wins if it has answered.",
+    what: "Log positions are ignored: the preferred replica wins if it has responded.",
     file: `${CONTROLLER}/Choice.ts`,
     find: "return candidate.electable && reached.length >= majority",
     replace: "return candidate.electable && reached.length > 0",
@@ -53,9 +53,11 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: CRASHES
   },
   {
-    name: "controller: an empty answer of a node that lags",
+    name: "controller: a lagging node reports an empty log",
     rule: "rule 11",
-    what: "A node answers before it has applied what the controller had, and having no replica yet counts as an empty log.",
+    what:
+      "A node responds before it has caught up with the controller's metadata, and a missing replica counts as " +
+      "an empty log.",
     file: `${NODE}/ControlDesk.ts`,
     find: "if (request.metadataOffset <= this.#ports.image().offset) return this.#promise(from, request)",
     replace: "if (request.metadataOffset >= 0) return this.#promise(from, request)",
@@ -99,7 +101,7 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "controller: a confirmation of another version counts",
     rule: "rule 30",
-    what: "Reports of the leader are taken whatever config version they speak of.",
+    what: "The leader's reports are accepted regardless of their config version.",
     file: `${CONTROLLER}/Reports.ts`,
     find: "return report.configVersion === configVersion",
     replace: "return report.configVersion <= configVersion",
@@ -107,9 +109,9 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: REASSIGNED
   },
   {
-    name: "controller: learners answer elections",
+    name: "controller: learners count in elections",
     rule: "rule 17",
-    what: "Replicas being added count in elections as those that vote.",
+    what: "Replicas that are being added count as voters in elections.",
     file: `${METADATA}/Replicas.ts`,
     find: "replicasWhere(partition, (node) => !partition.adding.includes(node))",
     replace: "replicasWhere(partition, (node) => partition.replicas.includes(node))",
@@ -119,7 +121,7 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "controller: a restarted leader is not replaced",
     rule: "rule 19",
-    what: "A leader that has restarted before anybody noticed is taken for the one that was elected.",
+    what: "A leader that restarted unnoticed is mistaken for the incarnation that was elected.",
     file: `${CONTROLLER}/Elections.ts`,
     find: "return leader === null || !this.#isLive(tracked, leader) || this.#hasRestarted(tracked)",
     replace: "return leader === null || !this.#isLive(tracked, leader)",
@@ -127,7 +129,7 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [...QUICK, "voters=3", "observers=2", "bias=restartNewLeader", "biasPartitionsOnly=true", "biasChance=0.5"]
   },
   {
-    name: "controller: an unclean election is not said to be one",
+    name: "controller: an unclean election is not marked as unclean",
     rule: "rule 21",
     what: "The command of an unclean election looks like that of a clean one.",
     file: `${CONTROLLER}/Elections.ts`,
@@ -140,7 +142,7 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "controller: the time of its own pause counts",
     rule: "rule 16",
-    what: "A controller that was paused takes everybody for dead when it wakes.",
+    what: "A controller that was paused considers every node dead when it resumes.",
     file: `${CONTROLLER}/Liveness.ts`,
     find: "if (nowMs - this.nextDeadline() > this.#work.options.heartbeatMs) {",
     replace: "if (nowMs < 0) {",
@@ -158,9 +160,9 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     ]
   },
   {
-    name: "controller: a new controller gives nobody a session",
+    name: "controller: a new controller grants no sessions",
     rule: "rule 16",
-    what: "Whoever has not sent a heartbeat when a controller begins is fenced at once.",
+    what: "A new controller immediately fences every node that has not yet sent a heartbeat.",
     file: `${CONTROLLER}/Liveness.ts`,
     find: "const deadlineMs = nowMs + this.#work.options.sessionMs\n    return",
     replace: "const deadlineMs = nowMs\n    return",
@@ -180,7 +182,7 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "controller: a fenced node is elected",
     rule: "rule 13",
-    what: "Whoever has promised can be elected, and the command does not ask whether it is still there.",
+    what: "Any replica that has promised can be elected, and the command does not check that it is still alive.",
     file: `${CONTROLLER}/Elections.ts`,
     find: "electable: this.#work.isLive(replica) && !(tracked.offline && node === tracked.image.leader)",
     replace: "electable: !(tracked.offline && node === tracked.image.leader)",
@@ -205,9 +207,9 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [...MAJORITY_LOST, "uncleanElections=false"]
   },
   {
-    name: "controller: promises beyond the image are not believed",
+    name: "controller: promises beyond the image are ignored",
     rule: "rule 12",
-    what: "What replicas report of promises beyond the image is not believed.",
+    what: "Replicas' reports of promises beyond the image's epoch are ignored.",
     file: `${CONTROLLER}/Reports.ts`,
     find: "return this.#elections.promiseAhead(tracked, promised)",
     replace: "return promised < 0 && this.#elections.promiseAhead(tracked, promised)",
@@ -217,11 +219,13 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "controller: one of two is elected though their set is unconfirmed",
     rule: "rule 17",
-    what: "Where the other disk is given up one replica elects, also when records may have been committed without it.",
+    what:
+      "If the other disk is lost, one replica decides the election, even if records may have been committed " +
+      "without it.",
     file: `${CONTROLLER}/Elections.ts`,
     find: "remaining >= majority || settledVersion !== image.configVersion",
     replace: "remaining >= majority || settledVersion < 0",
-    // Since rule 36 an even set is unconfirmed only while a node of an earlier release is registered.
+    // Because of rule 36, an even set is unconfirmed only while a node of an earlier release is registered.
     scenario: "controller/given-up",
     seedsMax: 1,
     sets: []

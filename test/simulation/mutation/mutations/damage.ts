@@ -1,4 +1,4 @@
-/** Bugs in what happens to a replica that fails. Each has a scene of `server/scenes/damage.ts` that must see it. */
+/** Mutations in the handling of failed replicas. Each must be detected by a scenario in `server/scenes/damage.ts`. */
 import type { Mutation } from "../Mutation.ts"
 import { mutationsByScene } from "./define.ts"
 
@@ -6,13 +6,13 @@ const seenBy = mutationsByScene("failed replicas")
 
 const PLAN = "core/src/controller/ReassignmentPlan.ts"
 const LOG = "server/src/storage/log"
-const silent = seenBy("a replica with an incomplete log answers no promise, also after a restart")
+const silent = seenBy("a replica with an incomplete log makes no promise, even after a restart")
 const kept = seenBy("damaged files are kept until the copy is complete")
 const afterCrash = seenBy("a start after a crash finds missing and short files")
 const position = seenBy("a replica that has lost its first and last file keeps its position")
 
 export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
-  seenBy("a leader whose file is damaged gives way, and a reader gets every record")(
+  seenBy("a leader with a damaged file steps down, and a consumer gets every record")(
     "a read that finds damage fails no replica",
     `${LOG}/PartitionStoreRead.ts`,
     "if (segments.files.includes(file)) store.failIfDamaged(Cause.squash(exit.cause))",
@@ -24,7 +24,7 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
     "verifiesAll: true",
     "verifiesAll: false"
   ),
-  seenBy("a damaged leader of two replicas hands over")(
+  seenBy("a damaged leader of two replicas transfers leadership")(
     "a damaged leader keeps its partition",
     "core/src/controller/Balance.ts",
     "if (failureOf(this.#work, tracked, tracked.image.leader) !== undefined) return this.#candidates(tracked)[0]",
@@ -80,13 +80,13 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
     ""
   ),
   position(
-    "a lost last file is taken for a torn write",
+    "a lost last file is mistaken for a torn write",
     `${LOG}/PlacedRecovery.ts`,
     "if (!store.deleted) store.mark(0)",
     ""
   ),
   silent(
-    "a stopped replica answers promises",
+    "a stopped replica makes promises",
     "core/src/node/Hosting.ts",
     " || hosted.replica.stopped) return false",
     ") return false"

@@ -1,9 +1,9 @@
-/** Bugs in the handling of full and stalled disks. Each has a scene that must see it. */
+/** Mutations in the handling of full and stalled disks. Each must be detected by a scenario. */
 import type { Mutation } from "../Mutation.ts"
 import { mutationsOf } from "./define.ts"
 
-const FULL = "a node with a full disk gives way, and rejoins when it has room"
-const STALLED = "a node with a stalled disk gives way, and rejoins when it responds"
+const FULL = "a node with a full disk steps down, and rejoins when it has space"
+const STALLED = "a node with a stalled disk steps down, and rejoins when the disk responds"
 const ALL_FULL = "three full disks are freed by DeleteRecords"
 const SINGLE = "a single node reports a full and a stalled disk"
 
@@ -11,35 +11,35 @@ const mutation = mutationsOf("unhealthy disks")
 
 export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
-    "a sick node keeps its leaderships",
+    "an unhealthy node keeps its leaderships",
     "core/src/controller/Elections.ts",
     "return isSick(this.#work.image.brokers, node) &&",
     "return false &&",
     FULL
   ),
   mutation(
-    "a sick node gives up partitions that no other node can lead",
+    "an unhealthy node gives up partitions that no other node can lead",
     "core/src/controller/Elections.ts",
     " && this.#hasHealthyMajorityWithout(tracked, node)",
     "",
     STALLED
   ),
   mutation(
-    "a sick follower stays in the in-sync set",
+    "an unhealthy follower stays in the in-sync set",
     "core/src/controller/InSync.ts",
     "isSick(work.image.brokers, node) ||",
     "",
     FULL
   ),
   mutation(
-    "a sick node gets new partitions",
+    "an unhealthy node gets new partitions",
     "core/src/metadata/Decide.ts",
     "fenced: !storesRecords(broker)",
     "fenced: broker.fenced",
     FULL
   ),
   mutation(
-    "a sick node goes on leading the metadata log",
+    "an unhealthy node keeps leading the metadata log",
     "server/src/cluster/SickNode.ts",
     "log.leads() && handOver()",
     "false",
@@ -50,10 +50,10 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
     "server/src/cluster/SickNode.ts",
     'wal.problem() !== "stalled" && isSick(',
     "isSick(",
-    "a stalled controller hands over although its metadata calls another node sick"
+    "a stalled controller transfers leadership although its metadata marks another node unhealthy"
   ),
   mutation(
-    "a sick node campaigns",
+    "an unhealthy node campaigns",
     "server/src/metadata/Abstention.ts",
     '_tag !== "PreVote" || this.#problem() === undefined',
     "true",
@@ -71,14 +71,14 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
     "core/src/node/OwnDisk.ts",
     "nowMs - this.#due.atMs > this.#lagMsMax",
     "false",
-    "a stalled node that hears of no election resigns"
+    "a stalled node resigns without being notified of an election"
   ),
   mutation(
-    "an older controller is told nothing",
+    "an older controller is not notified",
     "core/src/node/OwnDisk.ts",
     "this.#isControllerOld = !knowsDisks",
     "",
-    "an older controller leaves a full node what only it has"
+    "under an older controller a full node keeps its unreplicated partitions"
   ),
   mutation(
     "a full node cannot write metadata",
@@ -88,7 +88,7 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
     ALL_FULL
   ),
   mutation(
-    "a full follower goes on taking records",
+    "a full follower keeps accepting records",
     "server/src/replication/FrameQueue.ts",
     "this.#wal.problem() !== undefined && end.offset",
     "false && end.offset",
@@ -102,10 +102,10 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
     SINGLE
   ),
   mutation(
-    "a full log has no room for the entries that replace uncommitted ones",
+    "a full WAL has no space for the entries that replace uncommitted ones",
     "server/src/storage/wal/WalSegments.ts",
     ' || this.#isEssential ? "spare"',
     ' ? "spare"',
-    "a log that is full of uncommitted metadata takes the next leader's entries"
+    "a WAL that is full of uncommitted metadata accepts the next leader's entries"
   )
 ]

@@ -1,4 +1,4 @@
-/** Bugs planted in the metadata's commands and images (`core/metadata`). */
+/** Mutations of the metadata commands and images (`core/metadata`). */
 import type { Mutation } from "../Mutation.ts"
 import { CRASHES, WIPES } from "./settings.ts"
 
@@ -18,7 +18,7 @@ export const METADATA_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "metadata: command ids are not in snapshots",
     rule: "rule 29",
-    what: "A node that begins from a snapshot has forgotten which commands were applied.",
+    what: "A node that starts from a snapshot has forgotten which commands were applied.",
     file: `${METADATA}/Snapshot.ts`,
     find: "commands: HashMap.fromIterable(commands)",
     replace: "commands: HashMap.empty()",
@@ -56,7 +56,7 @@ export const METADATA_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "metadata: a counted replica follows its node to an empty disk",
     rule: "rule 18",
-    what: "A node that comes back with another disk is taken for the replica that it was.",
+    what: "A node that returns with another disk is mistaken for its old replica.",
     file: `${METADATA}/ReplayPartitions.ts`,
     find: `if (partition.directories[at] !== "" && !partition.adding.includes(node)) {`,
     replace: "if (partition.directories[at] === directoryId) {",
@@ -66,7 +66,7 @@ export const METADATA_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "metadata: the leader is removed while it leads",
     rule: "rule 17",
-    what: "A reassignment removes whoever is next, the leader too.",
+    what: "A reassignment removes the next replica even if it is the leader.",
     file: "packages/core/src/controller/ReassignmentPlan.ts",
     find: "const others = surplus.filter(({ node }) => node !== partition.leader)",
     replace: "const others = surplus",

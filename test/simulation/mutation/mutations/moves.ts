@@ -1,4 +1,4 @@
-/** Bugs in changes of the replica set (rule 36), in cancellation, in placement and in the reset of a lost partition. */
+/** Mutations of replica set changes (rule 36), cancellation, placement and the reset of a lost partition. */
 import type { Mutation } from "../Mutation.ts"
 import { NO_FAULTS, QUICK } from "./settings.ts"
 
@@ -54,7 +54,7 @@ export const MOVE_MUTATIONS: ReadonlyArray<Mutation> = [
   once({
     name: "moves: an announcement is never withdrawn",
     rule: "rule 36",
-    what: "The joint quorum stays in force after a replica of the new set has died.",
+    what: "The joint quorum stays in effect after a replica of the new set has failed.",
     file: `${CORE}/controller/Reassignment.ts`,
     find: ": { pending: NO_NODE }",
     replace: ": undefined",

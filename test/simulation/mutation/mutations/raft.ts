@@ -1,10 +1,10 @@
-/** Bugs planted in the metadata log's consensus (`core/raft`). */
+/** Mutations of the metadata log's consensus (`core/raft`). */
 import type { Mutation } from "../Mutation.ts"
 import { NO_FAULTS } from "./settings.ts"
 
 const RAFT = "packages/core/src/raft"
 
-/** Many clients read and write the metadata, in a quick world without other faults. */
+/** Many clients read and write the metadata, with low latencies and no other faults. */
 const READERS = [
   "voters=3",
   "observers=0",
@@ -35,7 +35,10 @@ const READERS = [
   "faultEveryMs=0",
   "safetyMs=3000"
 ]
-/** Two nodes that do not hear each other, but both hear the third; so little is written that the one cut off may be elected. */
+/**
+ * Two nodes cannot reach each other, but both reach the third. Writes are rare enough that the isolated node can win an
+ * election.
+ */
 const HALF_HEARD = [
   ...READERS,
   ...NO_FAULTS,
@@ -53,14 +56,14 @@ const HALF_HEARD = [
   "faultMs=200",
   "safetyMs=8000"
 ]
-/** New leaders of the metadata log are cut off, so that two believe to lead for a moment. */
+/** New metadata leaders are isolated, so that two nodes briefly consider themselves the leader. */
 const TWO_LEADERS = [...READERS, "bias=isolateLeader", "biasPartitionsOnly=false", "biasChance=0.5", "faultMs=1000"]
 
 export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "raft: acknowledge before durable",
     rule: "rule 1",
-    what: "A follower answers what it has verified, durable or not.",
+    what: "A follower acknowledges verified entries before they are durable.",
     file: `${RAFT}/Following.ts`,
     find: "const matchIndex = Math.min(following.verifiedIndex, persistedIndex)",
     replace: "const matchIndex = following.verifiedIndex",
@@ -70,7 +73,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "raft: the leader counts its own log before it is durable",
     rule: "dissertation 10.2.1",
-    what: "The leader's place in the quorum is the end of its log in memory.",
+    what: "The leader counts toward the quorum with the end of its in-memory log.",
     file: `${RAFT}/Replication.ts`,
     find: "leadership.quorumMatch(p.membership.configuration, p.self, p.persistence.persistedIndex)",
     replace: "leadership.quorumMatch(p.membership.configuration, p.self, p.log.lastIndex)",
@@ -78,9 +81,9 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: ["voters=3", "safetyMs=800"]
   },
   {
-    name: "raft: the local log end is answered as the match",
+    name: "raft: the local log end is reported as the match",
     rule: "rule 1",
-    what: "A follower answers the durable end of its log, a tail included that nobody has checked.",
+    what: "A follower acknowledges the durable end of its log, including an unverified tail.",
     file: `${RAFT}/Following.ts`,
     find: "const matchIndex = Math.min(following.verifiedIndex, persistedIndex)",
     replace: "const matchIndex = Math.min(p.log.lastIndex, persistedIndex)",
@@ -102,7 +105,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "raft: a vote is sent before it is durable",
     rule: "Raft 5.2",
-    what: "A granted vote leaves the node at once; a crash may take it back.",
+    what: "A vote is sent immediately, so a crash may undo it.",
     file: `${RAFT}/Election.ts`,
     find: "if (p.persistence.hardStateDurable) p.send(response)",
     replace: "if (response.granted) p.send(response)",
@@ -123,7 +126,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "raft: a voter votes twice in a term",
     rule: "Raft 5.2",
-    what: "Whoever asks gets the vote, also when another candidate of the term has it.",
+    what: "Every candidate gets the vote, even if another candidate of the same term has it.",
     file: `${RAFT}/Election.ts`,
     find: "if (!free || !p.log.isUpToDate(m.lastIndex, m.lastTerm)) {",
     replace: "if (!p.log.isUpToDate(m.lastIndex, m.lastTerm)) {",
@@ -178,7 +181,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "raft: a learner is counted in the quorum",
     rule: "dissertation 4.2.1",
-    what: "Answers of learners count towards the commit.",
+    what: "Learners' acknowledgements count toward the commit.",
     file: `${RAFT}/Leadership.ts`,
     find: "values.push(sameMember(voter, self) ? persistedIndex : (this.peer(voter)?.match ?? 0))",
     replace:
@@ -187,9 +190,9 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: ["voters=3", "observers=2", "safetyMs=800"]
   },
   {
-    name: "raft: a stale frame cuts the log",
+    name: "raft: a stale append truncates the log",
     rule: "rule 2",
-    what: "Entries that a frame repeats are cut and written again, and with them what lay behind.",
+    what: "Entries that an append request repeats are truncated and rewritten, which drops the entries after them.",
     file: `${RAFT}/Following.ts`,
     find: "if (held === entry.term) continue",
     replace: "if (held === entry.term && index <= p.log.commitIndex) continue",
@@ -209,9 +212,11 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: ["voters=3", "duplicateChance=0.2", "reorderChance=0.5", "jitterMs=20", "safetyMs=1500"]
   },
   {
-    name: "raft: a follower commits beyond what the frame verified",
+    name: "raft: a follower commits beyond what the append verified",
     rule: "rule 3",
-    what: "The leader tells its commit index whatever the frame holds, and the follower takes it up to its own log end.",
+    what:
+      "The leader sends its commit index regardless of the request's entries, and the follower applies it up to " +
+      "its own log end.",
     file: `${RAFT}/Following.ts`,
     find: "const commit = Math.min(m.commit, verifiedEnd)",
     replace: "const commit = Math.min(m.commit, p.log.lastIndex)",
@@ -233,14 +238,14 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     ]
   },
   {
-    name: "raft: durability of a cut entry counts for its successor",
+    name: "raft: durability of a truncated entry counts for its replacement",
     rule: "dissertation 10.2.1",
-    what: "A write under way goes on to stand for entries that were cut and replaced meanwhile (ABA).",
+    what: "A write in progress still counts for entries that were truncated and replaced meanwhile (ABA).",
     file: `${RAFT}/Persistence.ts`,
     find: "for (const write of this.#underWay) if (write.lastIndex > index) write.lastIndex = index",
     replace: "",
     seedsMax: 2000,
-    // A write must outlast an election, on a node that lives on: so in one seed of fifty.
+    // A write must outlast an election on a node that stays up, which happens in one seed of fifty.
     sets: [
       "voters=3",
       "observers=0",
@@ -268,9 +273,9 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     ]
   },
   {
-    name: "raft: a cut takes back no configuration",
+    name: "raft: truncation does not revert the configuration",
     rule: "dissertation 4.1",
-    what: "The configuration of an entry that was cut stays in force.",
+    what: "The configuration of a truncated entry stays in effect.",
     file: `${RAFT}/Participant.ts`,
     find: "this.membership.truncatedFrom(index)",
     replace: "",
@@ -336,7 +341,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "raft: chunks of two snapshots are put together",
     rule: "Raft 7",
-    what: "A chunk is taken for the snapshot that is coming in, whichever it belongs to.",
+    what: "A chunk is added to the incoming snapshot even if it belongs to another one.",
     file: `${RAFT}/Following.ts`,
     find: "if (current === undefined || !current.belongs(m)) following.assembly",
     replace: "if (current === undefined) following.assembly",
@@ -362,7 +367,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "raft: a read index without a round",
     rule: "dissertation 6.4",
-    what: "A leader answers reads without asking a majority whether it still leads.",
+    what: "A leader serves reads without confirming its leadership with a majority.",
     file: `${RAFT}/ReadIndexing.ts`,
     find: "leadership.reads.attach(leadership.round, ",
     replace: "leadership.reads.attach(0, ",
@@ -372,7 +377,9 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "raft: a rejection echoes the round of another term",
     rule: "dissertation 6.4",
-    what: "The answer to a frame of an old term echoes its round, which counts as a proof if its sender leads again.",
+    what:
+      "The response to an append from an old term echoes its round, which counts as a confirmation if the sender " +
+      "leads again.",
     file: `${RAFT}/Following.ts`,
     find: "export function onAppend(p: Participant, m: Append): void {\n  if (m.term < p.term) {\n    refuseOldTerm(p, m.from)",
     replace:
@@ -403,7 +410,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "raft: a lease without check-quorum",
     rule: "rule 28",
-    what: "A leader's lease lasts as long as it believes to lead.",
+    what: "A leader's lease lasts as long as it considers itself the leader.",
     file: `${RAFT}/ReadIndexing.ts`,
     find: "return nowMs < sentAtMs + p.options.electionTimeoutMs * (1 - p.options.clockDriftMax)",
     replace: "return true",
@@ -411,9 +418,9 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [...TWO_LEADERS, "lease=true"]
   },
   {
-    name: "raft: a lease counted from a round that nobody answered",
+    name: "raft: a lease counted from an unacknowledged round",
     rule: "rule 28",
-    what: "The lease counts from the newest round that was sent, not from the newest that a majority answered.",
+    what: "The lease counts from the latest round sent, not from the latest that a majority acknowledged.",
     file: `${RAFT}/ReadIndexing.ts`,
     find: "leadership.roundSentAtMs(leadership.confirmedRound(p.membership.configuration, p.self))",
     replace: "leadership.roundSentAtMs(leadership.round)",
@@ -421,7 +428,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [...TWO_LEADERS, "lease=true"]
   },
   {
-    name: "raft: a lease that survives a hand-over",
+    name: "raft: a lease that survives a leadership transfer",
     rule: "rule 28",
     what: "The leader keeps its lease after it has ordered another to campaign.",
     file: `${RAFT}/Replication.ts`,
@@ -459,7 +466,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "raft: a voter is not loyal to a live leader",
     rule: "rule 28",
-    what: "Voters grant votes though they hear a leader, whose lease rests on that they do not.",
+    what: "Voters grant votes while they hear from a leader, whose lease depends on them not doing so.",
     file: `${RAFT}/Election.ts`,
     find: "if (mayHaveForgottenLeader(p) || (!m.transfer && hearsLeader(p))) return",
     replace: "if (mayHaveForgottenLeader(p)) return",

@@ -1,4 +1,7 @@
-/** Bugs planted in partitions: the machine (`core/replication`) and what the simulated shell around it owes to the rules. */
+/**
+ * Mutations of partition replication: the state machine (`core/replication`) and the rules that its simulated driver
+ * enforces.
+ */
 import type { Mutation } from "../Mutation.ts"
 import { CONTROLLER_DIES, CRASHES, FIGURE_8, MUTE, QUICK, REASSIGNED, THREE, WIPES } from "./settings.ts"
 
@@ -10,7 +13,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: acknowledge before durable",
     rule: "rule 1",
-    what: "A follower answers what it has verified, durable or not.",
+    what: "A follower acknowledges verified records before they are durable.",
     file: `${REPLICATION}/Follower.ts`,
     find: "const verified = minPoint(this.#verified, writes.durablePosition)",
     replace: "const verified = this.#verified",
@@ -20,7 +23,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: the leader counts itself before its disk does",
     rule: "rule 1",
-    what: "The leader's place in the quorum is its log end, durable or not.",
+    what: "The leader counts toward the quorum with its log end, durable or not.",
     file: `${REPLICATION}/Leader.ts`,
     find: "const own = durablePosition.epoch === this.epoch ? durablePosition.offset : NOT_HELD",
     replace: "const own = this.#seat.log.end.offset + 0 * durablePosition.offset",
@@ -28,9 +31,9 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [...THREE, "safetyMs=800"]
   },
   {
-    name: "partition: the log end is answered as the match",
+    name: "partition: the log end is reported as the match",
     rule: "rule 1",
-    what: "A follower answers the end of its log as a place of the leader's epoch, a divergent tail included.",
+    what: "A follower reports its log end as a position in the leader's epoch, including a divergent tail.",
     file: `${REPLICATION}/Follower.ts`,
     find: "const verified = minPoint(this.#verified, writes.durablePosition)",
     replace: "const verified = { epoch: this.epoch, offset: writes.durablePosition.offset }",
@@ -45,9 +48,9 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: FIGURE_8
   },
   {
-    name: "partition: the marker is not required",
+    name: "partition: the epoch start record is not required",
     rule: "rule 1",
-    what: "A follower whose log reaches far enough is counted without the marker of the leader's epoch (figure 8).",
+    what: "A follower whose log is long enough counts without the start record of the leader's epoch (figure 8).",
     file: `${REPLICATION}/Leader.ts`,
     find: "return match !== undefined && match.epoch === this.epoch ? match.offset : NOT_HELD",
     replace: "return match !== undefined ? match.offset : NOT_HELD",
@@ -55,9 +58,9 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: FIGURE_8
   },
   {
-    name: "partition: a stale frame cuts the log",
+    name: "partition: a stale append truncates the log",
     rule: "rule 2",
-    what: "A frame that ends inside of the log cuts what lies behind it, though nothing contradicts.",
+    what: "An append request that ends inside the log truncates the rest, although nothing conflicts.",
     file: `${REPLICATION}/Divergence.ts`,
     find: "if (until < heldUntil) return { agreed: { epoch, offset: until }, contradicted: marker !== undefined }",
     replace: "if (until < heldUntil) return { agreed: { epoch, offset: until }, contradicted: true }",
@@ -93,7 +96,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     replace: "const offset = Math.min(frame.highWatermark, this.#seat.log.end.offset)",
     also: [
       {
-        // A probe that brings the marker cuts the tail before it is committed.
+        // Otherwise a probe that carries the epoch start record truncates the tail before it is committed.
         file: `${REPLICATION}/Leader.ts`,
         find: "markers: log.markers.between(previous.epoch, limit)",
         replace: "markers: records ? log.markers.between(previous.epoch, limit) : []"
@@ -105,7 +108,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: cursors are offsets",
     rule: "rule 4",
-    what: "A follower whose offset equals the leader's is sent nothing, not even the marker of the epoch.",
+    what: "A follower whose offset equals the leader's is sent nothing, not even the epoch start record.",
     file: `${REPLICATION}/FollowerProgress.ts`,
     find: "if (comparePoints(this.next, logEnd) < 0) return true",
     replace: "if (this.next.offset < logEnd.offset) return true",
@@ -140,9 +143,9 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [...THREE, "minInSync=3", "safetyMs=800"]
   },
   {
-    name: "partition: the marker needs min.insync",
+    name: "partition: the epoch start record needs min.insync",
     rule: "rule 6",
-    what: "The log up to the leader's own marker is committed by Q replicas only, not by a majority.",
+    what: "The log up to the leader's epoch start record is committed only by Q replicas, not by a majority.",
     file: `${REPLICATION}/CommitQuorum.ts`,
     find: "held.byMajority === NOT_HELD ? NOT_HELD : Math.max(markerOffset, held.byQuorum)",
     replace: "held.byQuorum + 0 * markerOffset",
@@ -169,7 +172,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: a follower below the log start is not reset",
     rule: "rule 7",
-    what: "A follower that ends before the leader's log begins answers a mismatch for ever.",
+    what: "A follower whose log ends before the leader's starts reports a mismatch forever.",
     file: `${REPLICATION}/Follower.ts`,
     find: "if (!held && frame.previous.offset !== frame.logStartOffset) {",
     replace: "if (!held) {",
@@ -185,9 +188,9 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     ]
   },
   {
-    name: "partition: a frame brings markers from beyond its end",
+    name: "partition: an append carries epoch start records from beyond its end",
     rule: "rule 7",
-    what: "A transfer is not cut to its end: it brings all the markers that were planned.",
+    what: "A bulk transfer carries all planned epoch start records, even those beyond its end.",
     file: `${REPLICATION}/Leader.ts`,
     find: "planned.length === 0 ? planned : planned.filter((marker) => marker.offset <= endOffset)",
     replace: "planned",
@@ -205,7 +208,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: the hint of a mismatch is ignored",
     rule: "rule 8",
-    what: "The leader asks for the same place again instead of retiring an epoch.",
+    what: "The leader probes the same position again instead of skipping an epoch.",
     file: `${REPLICATION}/Leader.ts`,
     find: "follower.probeFrom(comparePoints(next, follower.next) < 0 ? next : log.start)",
     replace: "follower.probeFrom(comparePoints(next, next) < 0 ? next : follower.next)",
@@ -215,7 +218,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: a promise does not bind the leader",
     rule: "rule 9",
-    what: "The leader of an epoch promises the next one and goes on appending and committing.",
+    what: "The leader of an epoch promises the next one and keeps appending and committing.",
     file: `${REPLICATION}/Replica.ts`,
     find: "if (this.epoch < epoch) this.#leave()",
     replace: "if (this.epoch < epoch && this.#leader === undefined) this.#leave()",
@@ -225,7 +228,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: a promise does not bind followers",
     rule: "rule 9",
-    what: "A follower that has promised a newer epoch still accepts frames of the old leader.",
+    what: "A follower that has promised a newer epoch still accepts appends from the old leader.",
     file: `${REPLICATION}/Replica.ts`,
     find: "if (this.epoch < epoch) this.#leave()",
     replace: "if (this.epoch < epoch && this.#leader !== undefined) this.#leave()",
@@ -247,7 +250,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: a promise is skipped",
     rule: "rule 9",
-    what: "A replica answers its position and promises nothing.",
+    what: "A replica reports its position and promises nothing.",
     file: `${REPLICATION}/Replica.ts`,
     find: "this.#log.promise(epoch, true)",
     replace: `if (epoch > 0) {
@@ -258,9 +261,9 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: MUTE
   },
   {
-    name: "partition: a promise is answered before it is durable",
+    name: "partition: a promise is sent before it is durable",
     rule: "rule 10",
-    what: "The position leaves at once, and a crash takes back the promise and a part of what it said.",
+    what: "The position is sent immediately, so a crash can undo the promise and part of the reported log.",
     file: `${REPLICATION}/Replica.ts`,
     find: "this.#log.promise(epoch, true)",
     replace: `this.#log.promise(epoch, false)
@@ -293,7 +296,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [...REASSIGNED, "bias=none", "faultEveryMs=200", "crashWeight=1"]
   },
   {
-    name: "partition: the answers of another disk count",
+    name: "partition: responses from another disk count",
     rule: "rule 18",
     what: "Replicas are compared by node, and a node places a replica whatever disk it was counted on.",
     file: `${REPLICATION}/Seat.ts`,
@@ -322,7 +325,9 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: producers' state is not rewound",
     rule: "rule 22",
-    what: "A truncation leaves the sequences of what it cut: a retry is taken for a duplicate of a batch that is gone.",
+    what:
+      "A truncation keeps the sequence numbers of the removed batches, so a retry is mistaken for a duplicate of " +
+      "a batch that is gone.",
     file: `${NODE}/PartitionLog.ts`,
     find: "if (!this.#producers.truncateTo(offset)) this.#producers = this.#replayed(Number.POSITIVE_INFINITY)",
     replace: "",
@@ -330,9 +335,9 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [...FIGURE_8, "idempotentShare=1"]
   },
   {
-    name: "partition: a duplicate is answered at once",
+    name: "partition: a duplicate is acknowledged immediately",
     rule: "rule 22",
-    what: "A retry of a batch that is held but not committed is told that all is well.",
+    what: "A retry of a batch that is stored but not committed is acknowledged.",
     file: `${NODE}/ReplicaDriver.ts`,
     find: "return shell.wait(epoch, duplicate.endOffset, expiresMs, settled(duplicate.baseOffset))",
     replace: "return settled(duplicate.baseOffset)(ErrorCode.NONE)",
@@ -349,7 +354,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: a removal replayed after a restart drops a later log",
     rule: "rule 17",
-    what: "A restarted node that replays the metadata drops the log that was made after the removal it reads.",
+    what: "A restarted node that replays a removal drops the log that was created after that removal.",
     file: HOSTING,
     find: "if ((this.#since.get(key) ?? 0) > this.#image.offset) return",
     replace: "",

@@ -1,10 +1,10 @@
-/** Bugs around directories that went back in time, and in `cluster recover`. */
+/** Mutations in the handling of directories that went back in time, and in `cluster recover`. */
 import type { Mutation } from "../Mutation.ts"
 import { mutationsOf } from "./define.ts"
 
 const mutation = mutationsOf("restored snapshots")
 
-const HEALED = "a node that is restored from a snapshot is uncounted and filled again"
+const HEALED = "a node that is restored from a snapshot stops counting and is rebuilt"
 const CONFLICT = "committed records that a later leader lacks are saved and reported"
 
 export const RESTORE_MUTATIONS: ReadonlyArray<Mutation> = [
@@ -55,7 +55,7 @@ export const RESTORE_MUTATIONS: ReadonlyArray<Mutation> = [
     "server/src/cluster/LostHistory.ts",
     "if (isProof) epochOf = latestEpoch",
     "epochOf = () => -1",
-    "a node whose topic the cluster has forgotten ends and keeps it"
+    "a node whose topic the cluster has lost exits and keeps the topic"
   ),
   mutation(
     "a recovered cluster keeps its ID",

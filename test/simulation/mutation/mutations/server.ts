@@ -1,4 +1,7 @@
-/** Bugs of the server's shells and of what stands between them and the machines: sought in runs of the server's own layers. */
+/**
+ * Mutations of the server's drivers and of the code between them and the state machines. The server simulator must
+ * detect them.
+ */
 
 import type { Mutation } from "../Mutation.ts"
 import { DAMAGE_MUTATIONS } from "./damage.ts"
@@ -10,12 +13,10 @@ import { RESTORE_MUTATIONS } from "./restores.ts"
 import { STATUS_MUTATIONS } from "./status.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
 
-const SERVER = "packages/server/src"
-
 const mutation: typeof defineMutation = (name, rule, file, ...rest) =>
   defineMutation(name, rule, `server/src/${file}`, ...rest)
 
-/** What one disk forgets, two others know. */
+/** A single node, because in a cluster two other disks would hide what one loses. */
 const ALONE: Partial<Mutation> = {
   sets: [
     "voters=1",
@@ -28,7 +29,7 @@ const ALONE: Partial<Mutation> = {
   ]
 }
 
-/** Replicas that come, and records that go before they do: new ones begin where the leader's log does. */
+/** Replicas are added after records were deleted, so they start at the leader's log start offset. */
 const LATECOMERS: Partial<Mutation> = {
   sets: [
     "voters=3",
@@ -45,21 +46,21 @@ const LATECOMERS: Partial<Mutation> = {
   ]
 }
 
-/** One disk is lost, early enough for much to go wrong while it is filled. */
+/** One disk is lost, early enough for many faults to occur while it is rebuilt. */
 const WIPED: Partial<Mutation> = {
   sets: ["voters=3", "replicationFactor=3", "reassignEveryMs=0", "faultEveryMs=700", "wipeWeight=2", "wipesMax=1"]
 }
 
 export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
-    "a fiber dies and is started again, and no client notices",
+    "a fiber crashes and is restarted, and no client notices",
     "supervision",
     "storage/cleaning/Retention.ts",
     "  if (!hasLimits(store)) return false\n",
     '  if (store.logEndOffset > 20) throw new Error("planted")\n'
   ),
   mutation(
-    "a node with an empty disk begins a cluster of its own",
+    "a node with an empty disk bootstraps its own cluster",
     "empty disks",
     "cluster/Formation.ts",
     '_tag: holds ? "Holds" : "Empty",',
@@ -76,7 +77,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     ALONE
   ),
   mutation(
-    "a sync that failed counts as one that did not",
+    "a failed sync counts as successful",
     "full and failing disks",
     "storage/wal/WalCommitter.ts",
     `flight.state = flight.error === undefined ? "durable" : "failed"`,
@@ -85,7 +86,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   mutation(
     "records leave the log before their file is synced",
-    "settling",
+    "flushing",
     "storage/settling/SettlerSync.ts",
     "  yield* syncFiles(context, [...writer.files, ...segments.unsynced])\n  segments.unsynced.clear()",
     "  segments.unsynced.clear()",
@@ -93,7 +94,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   mutation(
     "the name of a new file is not synced",
-    "settling",
+    "flushing",
     "storage/settling/SettlerSync.ts",
     "if (writer.filesCreated || segments.namesUnsynced || !segments.namesRecovered) yield* syncNames(store)",
     "",
@@ -107,7 +108,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "promised: markers.at(-1)!.epoch"
   ),
   mutation(
-    "a restarted replica takes all it has for committed",
+    "a restarted replica considers its whole log committed",
     "restart",
     "replication/PartitionReplica.ts",
     "highWatermark: Math.max(logStartOffset, Math.min(store.notedHighWatermark, logEndOffset))",
@@ -121,7 +122,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "if (producerId(data, 0) < NO_PRODUCER_ID) {"
   ),
   mutation(
-    "a log that begins anew forgets its producers",
+    "a reset log forgets its producers",
     "idempotence",
     "replication/PartitionReplica.ts",
     "if (state !== undefined) {",
@@ -129,23 +130,23 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     LATECOMERS
   ),
   mutation(
-    "a write that finds room overtakes those that wait",
-    "order of writes",
+    "a write that finds space overtakes waiting writes",
+    "write order",
     "replication/ReplicaWrites.ts",
     "if (this.#waiting.length === 0 && attempt()) return",
     "if (attempt()) return",
-    { scene: "a follower that lacks more than its log has room for gets it whole and in order" }
+    { scene: "a follower that lacks more than fits into its WAL receives everything in order" }
   ),
   mutation(
-    "who waits in an epoch that ends goes on waiting",
-    "fail-over",
+    "requests keep waiting after their epoch ends",
+    "failover",
     "replication/Partition.ts",
     "    this.#waiters.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)\n",
     "",
-    { scene: "a produce that waits at a deposed leader is refused" }
+    { scene: "a produce request waiting at a deposed leader is rejected" }
   ),
   mutation(
-    "records are deleted on the leader only when that is answered",
+    "a deletion is acknowledged when only the leader has applied it",
     "deletion",
     "replication/Partition.ts",
     "if (replica.heldStartOffset >= offset) return",
@@ -153,7 +154,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     { sets: ["deleteRecordsEveryMs=150", "reassignEveryMs=0"] }
   ),
   mutation(
-    "what a coordinator could not write counts as written",
+    "a coordinator's failed write counts as written",
     "groups",
     "coordinator/CoordinatorShard.ts",
     "if (outcome === ErrorCode.NONE) this.#committed(machine, part)",
@@ -168,37 +169,37 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "        else if (this.skipped < 0) machine.load(decoded)"
   ),
   mutation(
-    "a coordinator that is out of reach of the others tells what it knows",
+    "an isolated coordinator returns its stale state",
     "groups",
     "coordinator/CoordinatorRuntime.ts",
     "if (partition?.isCutOff === true) {",
     "if (partition?.isCutOff === null) {",
-    { scene: "a coordinator that slept tells no old offsets" }
+    { scene: "a coordinator that was paused returns no stale offsets" }
   ),
   mutation(
-    "a disk that fails while a node starts is noticed by nobody",
+    "a disk failure during startup goes unnoticed",
     "full and failing disks",
     "Cluster.ts",
-    // The log's failure reaches a start by two ways.
+    // A WAL failure reaches a starting node in two ways.
     "Effect.flatMap(failure, Effect.fail),\n        Effect.flatMap(\n          metadata.failure,",
     "Effect.flatMap(\n          Effect.never,",
-    { scene: "a node whose disk fails while it starts ends, and whoever watches over it starts it again" }
+    { scene: "a node whose disk fails during startup exits and is restarted" }
   ),
   mutation(
-    "a log entry counts as durable with any news of the disk",
+    "a log entry counts as durable after any disk completion",
     "metadata log",
     "metadata/RaftShell.ts",
     "while (count < this.#written.length && this.#written[count]!.endAddress <= durableAddress) count++",
     "while (count < this.#written.length && durableAddress > 0) count++",
-    { scene: "a change that is answered survives a power cut, also right behind another one" }
+    { scene: "an acknowledged change survives a power failure, even right after another change" }
   ),
   mutation(
-    "what a snapshot has replaced comes back",
+    "entries that a snapshot replaced come back",
     "metadata log",
     "metadata/RaftShell.ts",
     "if (snapshot !== undefined && this.#entriesWritten === 0) {",
     "if (snapshot !== undefined && this.#entriesWritten < 0) {",
-    { scene: "a node that was given a snapshot goes on from it, also after a restart" }
+    { scene: "a node that received a snapshot continues from it, even after a restart" }
   ),
   mutation(
     "a vote is not copied to where it outlives its segment",
@@ -208,12 +209,12 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     `    return "durable"`
   ),
   mutation(
-    "memory that a frame is sent from is given back at once",
+    "an append request's buffer is released before it is sent",
     "memory",
     "replication/PartitionReplica.ts",
     "  return { batches, bytes, release: read.leases.length === 0 ? undefined : () => release(read) }",
     "  release(read)\n  return { batches, bytes }",
-    { scene: "a follower that lacks more than its log has room for gets it whole and in order" }
+    { scene: "a follower that lacks more than fits into its WAL receives everything in order" }
   ),
   mutation(
     "the directory of a partition that is gone stays",
@@ -221,49 +222,49 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "storage/log/DroppedLogs.ts",
     "if (droppedAt === undefined) removeDirectory(context, name, delayMs)",
     "if (droppedAt === undefined) return",
-    { scene: "the directory of a deleted topic goes" }
+    { scene: "the directory of a deleted topic is removed" }
   ),
   mutation(
-    "nobody is told when a leader's epoch is committed",
-    "fail-over",
+    "no listener is notified when a leader's epoch is committed",
+    "failover",
     "replication/Partition.ts",
     "    this.wakeReaders()\n    this.onLeadership()\n",
     "    this.wakeReaders()\n",
-    { scene: "a committed transaction is brought to its end by the next coordinator" }
+    { scene: "the next coordinator completes a committed transaction" }
   ),
   mutation(
-    "parked readers are not woken by what is committed",
+    "delayed fetches are not woken by a commit",
     "readers",
     "replication/Partition.ts",
     "    this.#readers?.moved(offset, this.watermarks.lastStableOffset, this.store.index)\n",
     "",
-    { scene: "a reader that waits is told at once of what is committed" }
+    { scene: "a delayed fetch completes as soon as records are committed" }
   ),
   mutation(
-    "the first batch behind a cut is not written",
-    "order of writes",
+    "the first batch after a truncation is not written",
+    "write order",
     "replication/PartitionReplica.ts",
     "return () => this.#truncate(write.to) && store.mark(sequence)",
     "return () => store.mark(sequence)",
-    { scene: "what only a deposed leader has gives way to what the next one wrote" }
+    { scene: "records that only a deposed leader has are replaced by the next leader's" }
   ),
   mutation(
-    "a stop forgets to hand over and to wait",
+    "a stop does not wait for the leadership transfer",
     "stop",
     "cluster/NodeLife.ts",
     "return Deferred.await(life.mayStop)",
     "return Effect.void",
-    { scene: "a node that stops hands over first" }
+    { scene: "a stopping node transfers leadership first" }
   ),
   mutation(
-    "ids of producers are given out twice",
+    "producer ids are allocated twice",
     "idempotence",
     "coordinator/ProducerIds.ts",
     "firstProducerId(store.image().clusterId) + result.first",
     "firstProducerId(store.image().clusterId)"
   ),
   mutation(
-    "a change is answered early before it is on any disk",
+    "a change is acknowledged early before it is on any disk",
     "metadata log",
     "metadata/RaftShell.ts",
     "this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, answer })",
@@ -271,31 +272,31 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     { scene: "metadata.acks=leader waits for the controller's disk only" }
   ),
   mutation(
-    "a change that is answered early takes effect at once",
+    "a change that is acknowledged early takes effect immediately",
     "metadata log",
     "metadata/MetadataState.ts",
     "const { result } = replay(this.image, decodeCommand(waiter.payload), this.image.offset)",
     "const { result, image } = replay(this.image, decodeCommand(waiter.payload), this.image.offset)\n    this.image = image.with({ offset: this.image.offset })",
-    { scene: "a change that was answered early and lost is applied nowhere" }
+    { scene: "a change that was acknowledged early and lost is applied nowhere" }
   ),
   mutation(
-    "reads do not wait for what was answered early",
+    "reads do not wait for changes that were acknowledged early",
     "metadata log",
     "metadata/RaftShell.ts",
     "      raft.announced(next.index)\n",
     "",
-    { scene: "a change builds on one that was answered early" }
+    { scene: "a change builds on one that was acknowledged early" }
   ),
   {
-    name: "a log of a former life is kept",
+    name: "the log of an old incarnation is kept",
     rule: "moves",
-    what: "a log of a former life is kept",
+    what: "the log of an old incarnation is kept",
     file: "packages/core/src/node/Hosting.ts",
     find: "if (since < addedAt && (",
     replace: "if (since < 0 && (",
     seedsMax: 1,
     sets: [],
-    scene: "a node whose removal a snapshot passes over begins anew"
+    scene: "a node whose removal is hidden by a snapshot resets its log"
   },
   ...DAMAGE_MUTATIONS,
   ...DAMAGED_DIRECTORY_MUTATIONS,

@@ -1,7 +1,7 @@
-/** Options that several mutations share: the worlds in which their bugs matter. */
+/** Option sets that several mutations share, to create the situations in which their bugs matter. */
 
 export const THREE = ["voters=3", "observers=0", "replicationFactor=3", "metadataClients=0"]
-/** Messages, disks and fail-overs are quick, clients busy, and only the faults that a mutation names act. */
+/** Fast messages, disks and failovers, busy clients, and only the faults that a mutation enables. */
 export const QUICK = [
   "replicationFactor=3",
   "metadataClients=0",
@@ -19,7 +19,7 @@ export const QUICK = [
   "bias=none",
   "safetyMs=3000"
 ]
-/** Leaders of partitions that reach one follower and die, so that logs diverge over several epochs. */
+/** Partition leaders reach one follower and crash, so that logs diverge over several epochs. */
 export const FIGURE_8 = [
   ...QUICK,
   "voters=3",
@@ -43,7 +43,7 @@ export const NO_FAULTS = [
   "resetWeight=0",
   "slowDiskWeight=0"
 ]
-/** Nodes that fall and rise again, and links that work in one direction only. */
+/** Nodes crash and restart, and links work in one direction only. */
 export const CRASHES = [
   ...QUICK,
   ...NO_FAULTS,
@@ -55,7 +55,7 @@ export const CRASHES = [
   "crashWeight=1",
   "oneWayWeight=1"
 ]
-/** Leaders that the controller no longer hears, but followers do: they are replaced while they commit. */
+/** Leaders lose contact with the controller but not with their followers, so they are replaced while they commit. */
 export const MUTE = [
   ...QUICK,
   "voters=5",
@@ -67,7 +67,7 @@ export const MUTE = [
   "producers=3",
   "faultMs=500"
 ]
-/** Controllers that die while promises are being given. */
+/** Controllers crash while they collect promises. */
 export const CONTROLLER_DIES = [
   ...QUICK,
   "voters=3",
@@ -78,7 +78,7 @@ export const CONTROLLER_DIES = [
   "downMs=300"
 ]
 
-/** Sets of replicas that change all the time, with a leader cut off as they do. */
+/** Replica sets change constantly, and the leader is isolated during a change. */
 export const REASSIGNED = [
   ...QUICK,
   "voters=3",
@@ -89,7 +89,7 @@ export const REASSIGNED = [
   "faultMs=500"
 ]
 
-/** Disks that are replaced by empty ones, as often as the quorums can spare them. */
+/** Disks are replaced by empty ones, as often as the quorums can spare them. */
 export const WIPES = [
   ...QUICK,
   ...NO_FAULTS,
@@ -100,7 +100,10 @@ export const WIPES = [
   "faultEveryMs=300"
 ]
 
-/** Replicas that are down so long that a partition has no majority, with one left that lags; the controller is mostly there. */
+/**
+ * Replicas stay down long enough for a partition to lose its majority, leaving one lagging replica. The controller is
+ * mostly up.
+ */
 export const MAJORITY_LOST = [
   ...CRASHES,
   "voters=1",
@@ -111,7 +114,7 @@ export const MAJORITY_LOST = [
   "safetyMs=4000"
 ]
 
-/** Leaders that nobody hears for a while, but clients: long tails that are never committed. */
+/** Leaders are reachable only by clients for a while, which creates long tails that are never committed. */
 export const CUT_OFF = [
   ...QUICK,
   "voters=3",

@@ -1,4 +1,4 @@
-/** Bugs that make a cluster look healthier than it is. */
+/** Mutations that make a cluster look healthier than it is. */
 import type { Mutation } from "../Mutation.ts"
 import { mutationsOf } from "./define.ts"
 
@@ -13,7 +13,7 @@ export const STATUS_MUTATIONS: ReadonlyArray<Mutation> = [
     "a restarted node is in sync only once it has caught up"
   ),
   mutation(
-    "the controller does not hear of entries without a command",
+    "the controller is not notified of entries without a command",
     "server/src/metadata/MetadataState.ts",
     "this.#notify(delta, problems, false)",
     "if (result !== undefined) this.#notify(delta, problems, false)",
@@ -31,7 +31,7 @@ export const STATUS_MUTATIONS: ReadonlyArray<Mutation> = [
     "core/src/node/HealthReport.ts",
     "inSync.length < replica.quorum",
     "false",
-    "the status tells a partition that rejects writes"
+    "the status reports a partition that rejects writes"
   ),
   mutation(
     "a node without a controller names itself as leader",

@@ -1,4 +1,7 @@
-/** Bugs of transactions, from the coordinator's machine to what readers are told. Each has a scene that must see it. */
+/**
+ * Mutations of transactions, from the coordinator's state machine to what consumers receive. Each must be detected by a
+ * scenario.
+ */
 import type { Mutation } from "../Mutation.ts"
 import { mutationsOf } from "./define.ts"
 
@@ -6,11 +9,11 @@ const mutation = mutationsOf("transactions")
 
 export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
-    "a partition takes part though its coordinator does not know",
+    "a partition joins a transaction without its coordinator's knowledge",
     "server/src/coordinator/TransactionAnswers.ts",
     "takesPart(topic, partition) ? ErrorCode.NONE : ErrorCode.TRANSACTION_ABORTABLE",
     "takesPart(topic, partition) ? ErrorCode.NONE : ErrorCode.NONE",
-    "a batch of a transaction that its coordinator does not know is refused"
+    "a batch of a transaction that its coordinator does not know is rejected"
   ),
   mutation(
     "the last stable offset is ahead of an open transaction",
@@ -24,21 +27,21 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
     "server/src/storage/cleaning/CleanPass.ts",
     "transactions.cleanedTo(store.cleanedOffset)",
     "transactions.cleanedTo(store.logEndOffset)",
-    "aborted records stay hidden where a log is compacted"
+    "aborted records stay hidden in a compacted log"
   ),
   mutation(
-    "an aborted record takes the place of the one before it",
+    "an aborted record replaces the previous record with its key",
     "core/src/log/CleanBatch.ts",
     `  if (isAborted(bytes, pos, transactions)) return "gathered"\n`,
     "",
-    "offsets outlive the compaction of aborted ones"
+    "committed offsets survive the compaction of aborted ones"
   ),
   mutation(
-    "who takes a producer's place gets its epoch",
+    "a producer's successor gets the same epoch",
     "core/src/transaction/Transaction.ts",
     "    producerEpoch: Math.min(producerEpoch + 1, EPOCH_MAX),",
     "    producerEpoch,",
-    "a producer whose place was taken writes nothing more",
+    "a fenced producer writes nothing more",
     [
       {
         file: "packages/core/src/transaction/Transaction.ts",
@@ -48,11 +51,11 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
     ]
   ),
   mutation(
-    "a timeout aborts what is committed and not marked everywhere",
+    "a timeout aborts a committed transaction whose markers are incomplete",
     "core/src/transaction/TransactionMachine.ts",
     "entry.planned !== entry.committed || entry.planned?.state !== TransactionState.Ongoing",
     "entry.planned === undefined",
-    "a committed transaction stays so when its time is over",
+    "a committed transaction stays committed after its timeout",
     [
       {
         file: "packages/core/src/transaction/TransactionMachine.ts",
@@ -62,18 +65,18 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
     ]
   ),
   mutation(
-    "a new coordinator leaves transactions that were about to end",
+    "a new coordinator does not finish transactions that were completing",
     "core/src/transaction/TransactionMachine.ts",
     "    for (const entry of this.#entries.values()) this.#took(entry, now)",
     "    for (const entry of this.#entries.values()) this.#arm(entry, now, 0)",
-    "a committed transaction is brought to its end by the next coordinator"
+    "the next coordinator completes a committed transaction"
   ),
   mutation(
-    "a coordinator that begins anew goes on with what it had begun",
+    "a coordinator that reloads continues its earlier attempts",
     "server/src/coordinator/TransactionCoordinator.ts",
     "isCurrent: () => ending.get(transactionalId) === done",
     "isCurrent: () => done !== undefined",
-    "a coordinator that begins anew ends each transaction once"
+    "a coordinator that reloads ends each transaction once"
   ),
   mutation(
     "a marker of a former coordinator counts",
@@ -101,6 +104,6 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
     "core/src/group/offsets/OffsetTable.ts",
     "if (!committed || order < unstable.countsFrom) continue",
     "if (order < unstable.countsFrom) continue",
-    "offsets count when their transaction is committed, and never when it is aborted"
+    "offsets take effect if their transaction commits, and never if it aborts"
   )
 ]

@@ -1,4 +1,4 @@
-/** The tiny world under a checker that is never content: what a mutation's control run must notice. */
+/** The tiny test simulation with a checker that always fails, which a mutation's control run must notice. */
 import type { RunSimulation } from "../../kernel/RunResult.ts"
 import * as TinyWorld from "../../kernel/TinyWorld.ts"
 

@@ -1,6 +1,6 @@
 /**
- * Clients that move money in transactions, and share their transactional ids: whoever comes later fences who was there before.
- * They speak both generations of the protocol: partitions that join by themselves, and those that are named first.
+ * Clients that transfer money in transactions. They share transactional ids, so a later producer fences an earlier one.
+ * They use both transactions v1, which adds partitions explicitly, and v2 (KIP-890), which adds them implicitly.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -23,17 +23,17 @@ import { committedOffset, readCommitted } from "./CommittedReads.ts"
 
 export const BANK = "bank"
 export const BANK_PARTITIONS = 3
-/** Some end by themselves, at the moment when their producers do it. */
+/** Some are short enough to expire just as the producer ends the transaction. */
 const TRANSACTION_MS = [150, 500, 1_500]
 const TRANSACTION_KEY = 1
-/** Produce, EndTxn and TxnOffsetCommit of each generation. */
+/** The versions of Produce, EndTxn and TxnOffsetCommit for transactions v1 and v2. */
 const VERSIONS = [
   { produce: 11, end: 4, offsets: 4 },
   { produce: 12, end: 5, offsets: 5 }
 ] as const
 const TRIES_MAX = 12
 const TRANSACTIONAL_IDS = ["teller-0", "teller-1"]
-/** Told to a producer that another one has taken the place of, or whose time was over. */
+/** The errors for a producer that was fenced, or whose transaction timed out. */
 const ENDED: ReadonlySet<number> = new Set([
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -73,7 +73,10 @@ class Teller {
     this.#timeoutMs = random.pick(TRANSACTION_MS)
   }
 
-  /** Again until it is answered, or too often. `asked`: attempts before this one may have been carried out. */
+  /**
+   * Retries until it gets a response or runs out of attempts. `isFirst` is false if an earlier attempt may have taken
+   * effect.
+   */
   #ask<A extends { readonly errorCode: number }>(
     what: string,
     ask: (connection: Connection) => Effect.Effect<A, ClientError>
@@ -94,7 +97,8 @@ class Teller {
           const again = error.retriable || errorCode === ErrorCode.CONCURRENT_TRANSACTIONS
           if (!again) return { answer: result.success, isFirst }
           last = error
-          // All others are told when a change was under way, too, which may be there all the same: NOT_COORDINATOR also in Kafka.
+          // The other errors are also returned while a change is in progress, which may still take effect. Kafka does
+          // the same with NOT_COORDINATOR.
           if (errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS) isFirst = false
         } else {
           last = result.failure
@@ -121,7 +125,7 @@ class Teller {
     this.#goOn(answer)
   })
 
-  /** One transaction. Fails when its producer has to begin anew. */
+  /** Runs one transaction. Fails if the producer must be initialized again. */
   readonly transfer = Effect.gen({ self: this }, function* (this: Teller) {
     const { bank } = this.#world
     const id = this.#world.nextTransfer()
@@ -148,7 +152,7 @@ class Teller {
       return yield* sent.failure
     }
     if (ENDED.has(errorCode) && (isFirst || !commits)) bank.ends(id, "aborted")
-    return yield* brokerError(errorCode, `The end of ${id}`)
+    return yield* brokerError(errorCode, `Ending ${id}`)
   })
 
   get #name(): string {
@@ -228,12 +232,12 @@ export const teller = (world: ClientWorld, random: Prng) =>
         )
       )
       const ended = yield* Effect.result(life)
-      if (ended._tag === "Failure") world.say(() => `a teller begins anew: ${ended.failure.message}`)
+      if (ended._tag === "Failure") world.say(() => `a teller restarts: ${ended.failure.message}`)
       yield* Effect.sleep(exponential(random, world.options.retryMs))
     }
   })
 
-/** Follows one partition as far as it is decided. */
+/** Consumes one partition up to its last stable offset. */
 export const auditor = (world: ClientWorld, random: Prng) =>
   Effect.gen(function* () {
     const kafka = yield* world.kafka()
@@ -248,7 +252,7 @@ export const auditor = (world: ClientWorld, random: Prng) =>
     }
   })
 
-/** All that there is, at rest. */
+/** Reads and checks all transfers after the cluster has converged. */
 export const audit = (world: ClientWorld) =>
   Effect.gen(function* () {
     const kafka = yield* world.kafka(10_000)

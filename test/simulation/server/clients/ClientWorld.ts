@@ -1,4 +1,7 @@
-/** What the simulated clients of one run share: where the cluster is, which partitions there are, and what they know together. */
+/**
+ * The state that the simulated clients of a run share: the cluster, its partitions, and the histories of their
+ * observations.
+ */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
@@ -28,7 +31,7 @@ export class ClientWorld {
   readonly records: RecordHistory
   readonly offsets: OffsetHistory
   readonly bank: BankHistory
-  /** Of the topics that are there through the whole run. */
+  /** The partitions of the topics that exist throughout the run. */
   readonly places: ReadonlyArray<Place>
   #records = 0
   #transfers = 0
@@ -47,7 +50,10 @@ export class ClientWorld {
     }))
   }
 
-  /** Each begins with another broker: they know different things, and give out ids of their own. */
+  /**
+   * Creates a client. Each bootstraps from a different broker, because brokers have different metadata and allocate
+   * their own producer ids.
+   */
   kafka(timeoutMs = this.options.produceTimeoutMs) {
     const brokers = this.cluster.bootstrap.split(",")
     const first = this.#clients++ % brokers.length
@@ -55,7 +61,7 @@ export class ClientWorld {
     return makeKafkaClient({ bootstrap, patient: true, timeoutMs })
   }
 
-  /** Into the history, at the left. */
+  /** Adds a line to the leftmost column of the trace. */
   say(text: () => string): void {
     this.cluster.kernel.trace(-1, text)
   }

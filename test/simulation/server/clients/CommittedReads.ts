@@ -1,6 +1,6 @@
 /**
- * What is committed. A reader of records stops where the broker says so, and leaves out what the broker calls aborted; a reader of a group's
- * offsets waits for open transactions.
+ * Reads with read_committed semantics. A record reader stops at the last stable offset and skips aborted transactions.
+ * An offset reader waits for open transactions.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
@@ -15,7 +15,7 @@ import { idOf, type Place } from "./ClientWorld.ts"
 
 const FETCH_BYTES = 64 * 1024
 
-/** The first words of one answer's records from `offset` on, and what to ask for next. */
+/** Fetches once from `offset`. Returns the first word of each record, and the next offset to fetch. */
 export const readCommitted = (kafka: KafkaClient, { topic, partition }: Place, offset: number) =>
   kafka.atLeader(topic, partition, (connection) =>
     Effect.gen(function* () {
@@ -50,10 +50,10 @@ export const readCommitted = (kafka: KafkaClient, { topic, partition }: Place, o
     })
   )
 
-/** Versions that name topics. */
+/** The last version that identifies topics by name. */
 const BY_NAME_MAX = 9
 
-/** Of a group, in partition 0 of the topic, as this broker has it; -1: none. */
+/** Returns a group's committed offset for partition 0 of the topic according to this broker, or -1 if there is none. */
 export const committedOffsetAt = (connection: Connection, groupId: string, topic: string) =>
   Effect.gen(function* () {
     const groups = [{ groupId, topics: [{ name: topic, partitionIndexes: [0] }] }]

@@ -1,6 +1,6 @@
 /**
- * Members of consumer groups (KIP-848), which read what they are given and commit as they go. Some leave, others die without a
- * word, and new ones come.
+ * Consumer group members (KIP-848) that read their assigned partitions and commit their progress. Some leave, some
+ * crash, and new ones join.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -16,13 +16,13 @@ import { readOn } from "./Readers.ts"
 
 const GROUP = "group"
 const LEAVE_EPOCH = -1
-/** Versions that name topics. */
+/** The last version that identifies topics by name. */
 const BY_NAME_MAX = 9
 export const HEARTBEAT_MS = 40
 export const SESSION_MS = 800
-/** Of the session: whatever the coordinator's clock says, it knows the member for this part of it. */
+/** The share of the session timeout for which the coordinator is sure to keep the member, despite clock drift. */
 const KNOWN_SHARE = 0.85
-/** Turns of a member's life. */
+/** The mean number of polls in a member's lifetime. */
 const TURNS_MEAN = 40
 
 export class Member {
@@ -32,12 +32,12 @@ export class Member {
   readonly #topic: string
   #epoch = 0
   #topicId = ""
-  /** Owned partition → what to read next, once that is known. */
+  /** By owned partition: the next offset to read, once known. */
   #positions = new Map<number, number | undefined>()
   #knownUntilMs = 0
-  /** The last heartbeat was answered. Otherwise the next one says everything, and is told everything. */
+  /** Whether the last heartbeat got a response. If not, the next one sends and receives the full state. */
   #isHeard = false
-  /** Of the first heartbeat since then. */
+  /** The send time of the first heartbeat since the last response. */
   #firstAskedMs = 0
 
   constructor(world: ClientWorld, kafka: KafkaClient, id: string, topic: string) {
@@ -62,7 +62,7 @@ export class Member {
       if (offset === undefined) continue
       const place = { topic: this.#topic, partition }
       const read = yield* Effect.result(readOn(this.#world, this.#kafka, place, offset))
-      // Deleted below: the rest is to be had, and nobody said how much was skipped.
+      // The offset may have been deleted. The error does not say how much to skip, so the position stays.
       const next = read._tag === "Success" ? read.success : offset
       if (this.#nowMs() > this.#knownUntilMs) return
       this.#positions.set(partition, next)
@@ -93,14 +93,14 @@ export class Member {
       return yield* brokerError(answer.errorCode, `${this.id}'s heartbeat`, answer.errorMessage)
     }
     this.#epoch = answer.memberEpoch
-    // Its time to give a partition up may have begun with a heartbeat whose answer was lost.
+    // The time allowed for revoking a partition may have started with a heartbeat whose response was lost.
     const kept = answer.assignment?.topicPartitions.flatMap(({ partitions }) => partitions) ?? owned
     const sinceMs = owned.every((partition) => kept.includes(partition)) ? askedMs : this.#firstAskedMs
     this.#knownUntilMs = sinceMs + SESSION_MS * KNOWN_SHARE
     if (this.#nowMs() > this.#knownUntilMs) {
-      // The answer took so long that somebody else may own it by now.
+      // The response took so long that another member may own the partitions by now.
       this.#forget()
-      return yield* clientError("timeout", `${this.id} heard too late`)
+      return yield* clientError("timeout", `the response to ${this.id} came too late`)
     }
     if (answer.assignment !== null) this.#assigned(answer.assignment.topicPartitions)
     for (const partition of this.#positions.keys()) {
@@ -157,7 +157,7 @@ export class Member {
     const key = this.#key(partitionIndex)
     return this.#kafka.atCoordinator(GROUP, (connection) =>
       Effect.gen({ self: this }, function* (this: Member) {
-        // A member that is perhaps forgotten must not add to what the next owner knows nothing of.
+        // A member whose session may have expired must not commit, because the next owner would not know about it.
         if (this.#nowMs() > this.#knownUntilMs) return
         this.#world.offsets.committing(key, committedOffset)
         const answer = yield* connection.requestIn(OffsetCommitApi, BY_NAME_MAX, {
@@ -189,7 +189,7 @@ export class Member {
   })
 }
 
-/** One member after the other. */
+/** Runs one member after another. */
 export const members = (world: ClientWorld, random: Prng, name: string) =>
   Effect.gen(function* () {
     const kafka = yield* world.kafka()
@@ -201,12 +201,12 @@ export const members = (world: ClientWorld, random: Prng, name: string) =>
         if (turned._tag === "Failure") world.say(() => `${member.id}: ${turned.failure.message}`)
         yield* Effect.sleep(exponential(random, HEARTBEAT_MS))
       }
-      // Otherwise the coordinator finds out by itself.
+      // Otherwise the session expires.
       if (random.chance(0.6)) yield* Effect.ignore(member.leave)
     }
   })
 
-/** What the group has committed, at rest. */
+/** Checks the group's committed offsets after the cluster has converged. */
 export const checkCommitted = (world: ClientWorld) =>
   Effect.gen(function* () {
     const kafka = yield* world.kafka(10_000)

@@ -1,4 +1,7 @@
-/** Whoever runs the cluster while clients work: moves partitions and leaders, deletes records, makes and deletes topics. */
+/**
+ * Operators that work alongside the clients: they reassign partitions, move leaders, delete records, and create and
+ * delete topics.
+ */
 
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -19,7 +22,7 @@ import { type ClientWorld, idOf, nameOf, type Place } from "./ClientWorld.ts"
 
 type Act = (world: ClientWorld, kafka: KafkaClient, random: Prng) => Effect.Effect<unknown, ClientError>
 
-/** Again and again, whatever comes of it. */
+/** Repeats an action, whether or not it succeeds. */
 const again = (name: string, everyMs: number, act: Act) => (world: ClientWorld, random: Prng) =>
   Effect.gen(function* () {
     const kafka = yield* world.kafka()
@@ -63,7 +66,10 @@ const deleteRecords: Act = (world, kafka, random) => {
   )
 }
 
-/** A fail-over must not bring them back: a majority has let go of them by now. While replicas come and go nobody can say who counts. */
+/**
+ * Checks that a majority has deleted the records, so that a failover cannot bring them back. Skipped while the replica
+ * set can change.
+ */
 const checkDeleted = (world: ClientWorld, { topic, partition }: Place, offset: number): void => {
   if (hasLaggingMove(world.options)) return
   if (world.options.reassignEveryMs > 0 || world.cluster.wiped || world.cluster.leaving !== undefined) return
@@ -72,16 +78,18 @@ const checkDeleted = (world: ClientWorld, { topic, partition }: Place, offset: n
     return found !== undefined && found.logStartOffset < offset ? [node] : []
   })
   if (holding.length <= world.options.replicationFactor / 2) return
-  const what = `${topic}/${partition} is deleted up to ${offset}, as somebody was told, and nodes ${holding} still have it`
+  const what =
+    `the deletion of ${topic}/${partition} up to ${offset} was acknowledged, but nodes ${holding} still have the ` +
+    "records"
   throw new Violation("deleted-too-early", what)
 }
 
-/** A topic's whole life under a name that others had before: nobody finds the records of an earlier one in it. */
+/** Creates, uses and deletes a topic under a reused name, and checks that it has no records of an earlier topic. */
 const topicLife: Act = (world, kafka, random) =>
   Effect.gen(function* () {
     const name = `passing-${random.below(2)}`
     const { replicationFactor } = world.options
-    // What an earlier life that ended in the middle has left.
+    // Removes the leftovers of an interrupted earlier attempt.
     yield* Effect.ignore(deleteTopic(kafka, name))
     yield* createTopic(kafka, { name, partitions: 1, replicationFactor })
     const { topicId } = yield* kafka.topic(name, true)

@@ -1,4 +1,4 @@
-/** Clients that write, and tell the history what they were told. */
+/** Producers that report their sends and acknowledgements to the history. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
@@ -35,8 +35,8 @@ const sendTo = (world: ClientWorld, kafka: KafkaClient, place: Place, acks: Acks
   )
 
 /**
- * Several batches in flight, sent again in order and under the same numbers until all are answered or the time is over, when
- * the producer begins anew under another id.
+ * An idempotent producer with several batches in flight. It retries them in order with the same sequence numbers until
+ * all are acknowledged or it gives up, and then restarts with a new producer id.
  */
 export const idempotent = (world: ClientWorld, random: Prng) =>
   Effect.gen(function* () {
@@ -49,7 +49,7 @@ export const idempotent = (world: ClientWorld, random: Prng) =>
     }
   })
 
-/** Until an answer stays out. */
+/** Produces with one producer id until it gives up on a batch. */
 const numbered = Effect.fnUntraced(function* (
   world: ClientWorld,
   random: Prng,
@@ -58,7 +58,9 @@ const numbered = Effect.fnUntraced(function* (
 ) {
   const next = new Map<string, number>()
   const last = new Map<string, string>()
-  /** Where the broker knows this id: before that it takes any number for the first. */
+  /**
+   * The partitions whose broker knows this producer id. Elsewhere the broker accepts any sequence number as the first.
+   */
   const known = new Set<string>()
   for (;;) {
     yield* Effect.sleep(exponential(random, world.options.produceEveryMs))
@@ -94,7 +96,10 @@ const numbered = Effect.fnUntraced(function* (
   }
 })
 
-/** What is still without an answer; undefined: the broker wants nothing more under these numbers. */
+/**
+ * Returns the batches that are still unacknowledged, or undefined if the broker rejects these sequence numbers for
+ * good.
+ */
 const acknowledge = (
   world: ClientWorld,
   place: Place,
@@ -119,7 +124,10 @@ const acknowledge = (
   return refused ? undefined : left
 }
 
-/** Each attempt is a batch of its own: what is sent again without a number may be there twice, and rightly. */
+/**
+ * A non-idempotent producer. Each attempt is a new batch, because a retry without a sequence number may legitimately be
+ * duplicated.
+ */
 export const plain = (world: ClientWorld, random: Prng, acks: Acks) =>
   Effect.gen(function* () {
     const { produceEveryMs } = world.options
@@ -144,7 +152,7 @@ const attempt = Effect.fnUntraced(function* (
   acks: Acks,
   batch: Pending
 ) {
-  // Not again: `atLeader` repeats what fails, so a failure is taken out of it as a result.
+  // `atLeader` retries failures, so the failure is returned as a value to prevent a retry.
   const [answer] = yield* sendTo(world, kafka, place, acks, [batch])
   if (answer!._tag === "Success") return answer!.success
   // The leader may have moved.

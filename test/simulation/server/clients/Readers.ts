@@ -1,4 +1,4 @@
-/** Clients that read: one partition as it grows, or all there is. */
+/** Consumers that follow one partition as it grows, or read everything. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { EARLIEST, LATEST, listOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
@@ -13,7 +13,10 @@ const FETCH_BYTES = 32 * 1024
 const FETCH_WAIT_MS = 100
 const PAUSE_MS = 20
 
-/** What follows `offset`, told to the history; the offset behind it. Fails where records before the log's start are asked for. */
+/**
+ * Fetches from `offset`, reports the records to the history, and returns the next offset. Fails if `offset` is below
+ * the log start.
+ */
 export const readOn = (world: ClientWorld, kafka: KafkaClient, place: Place, offset: number) =>
   kafka.atLeader(place.topic, place.partition, (connection) =>
     Effect.gen(function* () {
@@ -27,7 +30,7 @@ export const readOn = (world: ClientWorld, kafka: KafkaClient, place: Place, off
         while (reader.next()) {
           if (reader.offset >= offset) seen.push({ id: idOf(reader.value()), offset: reader.offset })
         }
-        return reader.malformed ? clientError("protocol", "a batch does not parse") : undefined
+        return reader.malformed ? clientError("protocol", "a batch is malformed") : undefined
       })
       if (typeof next !== "number") return yield* Effect.die(next)
       world.records.read(nameOf(place), offset, next, seen)
@@ -51,7 +54,7 @@ export const follower = (world: ClientWorld, random: Prng) =>
         const start = yield* Effect.result(listOffset(kafka, place.topic, place.partition, EARLIEST))
         if (start._tag === "Success") {
           world.records.begins(nameOf(place), start.success)
-          world.say(() => `${nameOf(place)} begins at ${start.success}, and ${offset} was asked for`)
+          world.say(() => `${nameOf(place)} starts at ${start.success}, but ${offset} was requested`)
           offset = Math.max(offset, start.success)
         }
       }
@@ -59,7 +62,7 @@ export const follower = (world: ClientWorld, random: Prng) =>
     }
   })
 
-/** All that there is, at rest. */
+/** Reads and checks all records after the cluster has converged. */
 export const readAll = (world: ClientWorld) =>
   Effect.gen(function* () {
     const kafka = yield* world.kafka(10_000)

@@ -1,9 +1,10 @@
 /**
- * An operator who removes one node as `cluster remove-node --fewer-replicas` does, a live one or one whose machine has died, and later takes
- * it in again with an empty disk.
+ * An operator that removes one node, live or dead, as `cluster remove-node --fewer-replicas` does, and later adds it
+ * again with an empty disk.
  *
- * What he has begun he brings to its end, also when the other clients have stopped. His orders go over the network; how far they have come he
- * sees at the controller itself, since a node that passes DescribeQuorum on loads a module for it, which takes real time.
+ * The operator finishes even after the other clients have stopped. Its requests go over the network, but it reads their
+ * progress directly from the controller, because a node that forwards DescribeQuorum first loads a module, which takes
+ * real time.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
@@ -30,7 +31,7 @@ const takesPart = ({ services }: ServerNode, node: number): boolean => {
 }
 
 export class Removal {
-  /** What the operator waits for; undefined before he begins and when he is done. */
+  /** The condition that the operator is waiting for. Undefined before it starts and after it finishes. */
   awaited: string | undefined
   readonly #world: ClientWorld
   readonly #faults: Faults
@@ -56,7 +57,7 @@ export class Removal {
     this.#faults.later(uniform(this.#random, 0, options.safetyMs / 2), look)
   }
 
-  /** At rest: a topic that has not got back the replicas that it had. */
+  /** Returns a partition that has not regained its replication factor, if any. */
   lacking(): string | undefined {
     const { options, cluster } = this.#world
     if (cluster.leaving === undefined) return undefined
@@ -75,9 +76,9 @@ export class Removal {
     const any = this.#random.pick(cluster.nodes)
     const node = this.#random.chance(CONTROLLER_CHANCE) ? (controllerOf(cluster) ?? any) : any
     cluster.leaving = node.node
-    this.awaited = "the operator does not begin"
+    this.awaited = "the operator has not started"
     if (options.removesDead) {
-      this.#faults.note("death", `node ${node.node} dies for good`)
+      this.#faults.note("death", `node ${node.node} fails permanently`)
       cluster.crash(node.node)
       node.retired = true
       this.#wiping.wipe(node.node)
@@ -102,15 +103,16 @@ export class Removal {
     const isFenced = isSeen((at) => imageAt(at)!.brokers.get(node)?.fenced === true)
     const hasLeft = isSeen((at) => !imageAt(at)!.brokers.has(node) && !takesPart(at, node))
     return Effect.gen({ self: this }, function* () {
-      // While it passes for living it would get a successor, and the other of two would be left with a set that nobody has confirmed.
-      if (removesDead && replicationFactor === 2) yield* this.#until(`node ${node} passes for living`, isFenced)
-      this.#world.say(() => `operator: node ${node} is to leave`)
-      // An order whose answer was lost may have been carried out to its end.
+      // While the node still counts as alive it would get a replacement, which would leave the survivor of two replicas
+      // with an unconfirmed set.
+      if (removesDead && replicationFactor === 2) yield* this.#until(`node ${node} still counts as alive`, isFenced)
+      this.#world.say(() => `operator: remove node ${node}`)
+      // A request whose response was lost may have been carried out completely.
       const ordered = Effect.catch(Effect.as(setStanding(kafka, node, "leaving"), true), () => hasLeft)
-      yield* this.#until(`node ${node} cannot be told to leave`, ordered)
+      yield* this.#until(`the removal of node ${node} is not accepted`, ordered)
       yield* this.#until(`node ${node} does not leave`, hasLeft)
       yield* this.#until(
-        `node ${node} has left and does not end`,
+        `node ${node} has left but does not exit`,
         Effect.sync(() => machine.retired)
       )
       this.#world.say(() => `operator: node ${node} has left`)
@@ -127,11 +129,11 @@ export class Removal {
     })
     return Effect.gen({ self: this }, function* () {
       yield* Effect.sleep(exponential(this.#random, this.#world.options.downMs / 2))
-      this.#world.say(() => `operator: node ${node} is to be a member`)
+      this.#world.say(() => `operator: add node ${node}`)
       yield* this.#until(`node ${node} cannot be added`, Effect.as(setStanding(kafka, node, "member"), true))
       yield* started
       yield* this.#until(
-        `node ${node} is not taken in`,
+        `node ${node} does not join`,
         Effect.sync(() => machine.services !== undefined)
       )
       this.#world.cover("operator.a node is taken in again")
@@ -145,7 +147,7 @@ export class Removal {
     })
   }
 
-  /** In an event of its own: no process runs inside another one. */
+  /** Runs `act` in its own event, because one process must not run inside another. */
   #atMachines(act: () => void): Effect.Effect<void> {
     return Effect.suspend(() => {
       this.#world.cluster.kernel.after(0, "operator", act)

@@ -1,6 +1,6 @@
 /**
- * Clients of a simulated cluster, each a process of its own that speaks Kafka's protocol. They begin when the topics are there,
- * and stop when they are told to, in the middle of whatever they do.
+ * The clients of a simulated cluster, each in its own process and speaking the Kafka protocol. They start once the
+ * topics exist, and are stopped abruptly.
  */
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { Acks } from "@chronik-effect/server/client/kafka/Produce.ts"
@@ -15,7 +15,7 @@ import { follower } from "./Readers.ts"
 
 const PAUSE_MS = 20
 
-/** Until it is there: others may not have made it, and an attempt that failed may have. */
+/** Retries until each topic exists. A failed attempt may still have created it. */
 const makeTopics = (world: ClientWorld) =>
   Effect.gen(function* () {
     const { topics, partitions, replicationFactor, minInSync, tellers } = world.options
@@ -34,12 +34,12 @@ const makeTopics = (world: ClientWorld) =>
   })
 
 export interface RunningWorkload {
-  /** The clients' processes end where they are. */
+  /** Kills the clients' processes. */
   readonly stop: () => void
   readonly topicsMade: () => boolean
 }
 
-/** What a checker throws in a client's fiber goes to `broken`. */
+/** Starts the clients. An error that a checker throws in a client's fiber is passed to `broken`. */
 export const startWorkload = (world: ClientWorld, broken: (cause: unknown) => void): RunningWorkload => {
   const { cluster, options } = world
   const clients: Array<Client> = []

@@ -1,6 +1,7 @@
 /**
- * A few steps on the server's own layers, played in a world without chance: what a seed found once, or what no seed would hit in a
- * thousand. A scene throws a `Violation` when something is not as it must be, so that tests and planted bugs use it alike.
+ * A scenario: a few scripted steps on the real server layers, without random faults. It reproduces what a seed once
+ * found, or what seeds are too unlikely to hit. It throws a `Violation` on failure, so that tests and mutations can
+ * both use it.
  */
 import { connect } from "@chronik-effect/server/client/kafka/Connection.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
@@ -19,10 +20,10 @@ import { addressOf } from "../SimTcpNetwork.ts"
 const EVENTS_MAX = 400_000
 const STEP_MS = 10_000
 const TIMEOUT_MS = 5_000
-/** No chance beyond the smallest delays. */
+/** No randomness beyond the smallest delays. */
 const CALM = ["tailChance=0", "lossChance=0", "fsyncTailChance=0", "delayMs=0.5", "jitterMs=0.1", "fsyncMs=0.5"]
 
-/** Something that a client has begun. */
+/** An effect that a client has started. */
 export interface Begun<A, E> {
   readonly exit: Exit.Exit<A, E> | undefined
 }
@@ -31,7 +32,7 @@ export class Scene {
   readonly kernel: Kernel
   readonly cluster: ServerCluster
 
-  /** `sets`: options in place of the calm ones. */
+  /** `sets` overrides the calm options. */
   constructor(nodes: number, trace?: Trace, sets: ReadonlyArray<string> = [], broker: Play["broker"] = {}) {
     const found = overrideOptions(drawOptions(1), [...CALM, ...sets])
     if ("problem" in found) throw new Error(found.problem)
@@ -40,10 +41,10 @@ export class Scene {
     this.cluster = new ServerCluster(this.kernel, nodes, configs)
   }
 
-  /** All nodes serve. */
+  /** Starts all nodes and waits until they are ready. */
   begin(): void {
     this.cluster.start()
-    this.until("all serve", () => this.cluster.serves)
+    this.until("all nodes are ready", () => this.cluster.serves)
   }
 
   readonly must = (what: string, holds: boolean): void => {
@@ -60,7 +61,7 @@ export class Scene {
     this.kernel.run(this.kernel.nowMs() + ms, EVENTS_MAX, () => undefined)
   }
 
-  /** In a process of its own, or in one that is there. */
+  /** Starts an effect in a new client process, or in an existing one. */
   start<A, E>(effect: Effect.Effect<A, E, Scope.Scope>, client: Client = this.cluster.makeClient()): Begun<A, E> {
     const begun: { exit: Exit.Exit<A, E> | undefined } = { exit: undefined }
     client.run(effect, (exit) => {
@@ -70,18 +71,18 @@ export class Scene {
   }
 
   ended<A, E>(what: string, begun: Begun<A, E>): Exit.Exit<A, E> {
-    this.until(`${what} comes to an end`, () => begun.exit !== undefined)
+    this.until(`${what} completes`, () => begun.exit !== undefined)
     return begun.exit!
   }
 
-  /** What a client gets that must succeed. */
+  /** Runs an effect that must succeed in a new client, and returns its result. */
   finish<A, E>(what: string, effect: Effect.Effect<A, E, Scope.Scope>): A {
     const exit = this.ended(what, this.start(effect))
     if (Exit.isSuccess(exit)) return exit.value
     throw new Violation("scene", `${what} fails: ${Cause.squash(exit.cause)}`)
   }
 
-  /** The same for one that knows the whole cluster. */
+  /** Like `finish`, with a Kafka client for the whole cluster. */
   ask<A, E>(what: string, call: (kafka: KafkaClient) => Effect.Effect<A, E, Scope.Scope>): A {
     return this.finish(what, Effect.flatMap(this.kafka, call))
   }
@@ -90,7 +91,7 @@ export class Scene {
     return makeKafkaClient({ bootstrap: this.cluster.bootstrap, patient: true, timeoutMs: TIMEOUT_MS })
   }
 
-  /** A connection to this very node, whatever the cluster says. */
+  /** Connects to this specific node, regardless of the metadata. */
   connection(node: number) {
     return connect({ host: addressOf(node), port: KAFKA_PORT, clientId: "scene", timeoutMs: TIMEOUT_MS })
   }
@@ -100,7 +101,7 @@ export class Scene {
     return services === undefined ? undefined : Context.get(services, Partitions).find(topic, partition)
   }
 
-  /** The node that leads it and knows what is committed. */
+  /** Waits for a leader that has committed its epoch, and returns its node id. */
   leaderOf(topic: string, partition = 0, but = -1): number {
     const leads = ({ node, paused }: ServerNode) => {
       const held = node === but || paused ? undefined : this.partition(node, topic, partition)
@@ -121,7 +122,7 @@ export class Scene {
     return this.cluster.nodes.map(({ node }) => node).filter((node) => node !== one)
   }
 
-  /** Nothing passes between these machines, in neither direction, or all does again. */
+  /** Partitions `node` from `others` in both directions, or heals the partition. */
   part(node: number, others: ReadonlyArray<number>, parted = true): void {
     const { network } = this.cluster
     for (const other of others) {
@@ -137,7 +138,7 @@ export class Scene {
 }
 
 export interface Play {
-  /** What must hold, as a sentence. */
+  /** The property that must hold, as a sentence. */
   readonly name: string
   readonly nodes: number
   readonly sets?: ReadonlyArray<string>

@@ -1,4 +1,4 @@
-/** A producer that writes in transactions, step by step, in either generation of the protocol (KIP-890). */
+/** A transactional producer that is driven step by step, with transactions v1 or v2 (KIP-890). */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
@@ -34,7 +34,7 @@ export class Writer {
     this.generation = generation
   }
 
-  /** Again while the transaction before is still ending. */
+  /** Calls the coordinator, and retries while the previous transaction is still completing. */
   #atCoordinator<A>(
     kafka: KafkaClient,
     call: (connection: Connection) => Effect.Effect<A, ClientError>
@@ -68,7 +68,7 @@ export class Writer {
     this.#sequences.set(key, this.#sequences.get(key)! - 1)
   }
 
-  /** Only producers of the first generation say so. */
+  /** Adds a partition to the transaction. Only transactions v1 does this explicitly. */
   readonly join = (kafka: KafkaClient, topic: string, partition = 0) =>
     this.#atCoordinator(kafka, (connection) =>
       Effect.flatMap(
@@ -83,7 +83,7 @@ export class Writer {
       )
     )
 
-  /** Without `join`, whatever the generation. */
+  /** Produces without calling `join`, in either protocol version. */
   readonly write = (kafka: KafkaClient, topic: string, record: RecordInput, partition = 0) =>
     kafka.atLeader(topic, partition, (connection) =>
       Effect.gen({ self: this }, function* (this: Writer) {
@@ -138,11 +138,11 @@ export class Writer {
   readonly end = (kafka: KafkaClient, committed: boolean) =>
     this.#atCoordinator(kafka, (connection) =>
       Effect.flatMap(this.endAt(connection, committed), ({ errorCode }) =>
-        orError(errorCode, `The end of ${this.transactionalId}'s transaction`)
+        orError(errorCode, `Ending ${this.transactionalId}'s transaction`)
       )
     )
 
-  /** Whatever this very node answers. */
+  /** Sends EndTxn to this specific node, and returns its response. */
   readonly endAt = (connection: Connection, committed: boolean) =>
     Effect.gen({ self: this }, function* (this: Writer) {
       const { transactionalId, producerId, producerEpoch, generation } = this

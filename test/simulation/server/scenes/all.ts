@@ -1,4 +1,7 @@
-/** Every scene, and a world in which a seed is the number of one: so a planted bug is looked for where the scene is. */
+/**
+ * Lists every scenario, and defines a simulation in which the seed is a scenario's number, so that a mutation can be
+ * run against its scenario.
+ */
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
 import { DAMAGE_SCENES } from "./damage.ts"
 import { DAMAGED_DIRECTORY_SCENES } from "./damagedDirectories.ts"

@@ -66,12 +66,12 @@ const mustRead = (scene: Scene, from: number, to: number): void => {
 const mustFail = (scene: Scene, node: number): void =>
   scene.until(`node ${node} reports its replica`, () => problemsOf(scene, node).startsWith(`${TOPIC}-0: `))
 
-/** The nodes have a new log, count again, and keep nothing of the old one. */
+/** Waits until the nodes have a new log, count again, and have deleted the old one. */
 const mustHeal = (scene: Scene, nodes: ReadonlyArray<number>, replicas: number, end = RECORDS): void => {
   const isWhole = (node: number) =>
     (scene.partition(node, TOPIC)?.store.hostedAt ?? 0) > 0 && problemsOf(scene, node) === ""
   const isSettled = () => placed(scene).isr.length === replicas && placed(scene).target.length === 0
-  scene.until("the replicas are whole again", () => nodes.every(isWhole) && isSettled(), 20_000)
+  scene.until("the replicas have been rebuilt", () => nodes.every(isWhole) && isSettled(), 20_000)
   for (const node of nodes) scene.must("the damaged files are deleted", keptOn(scene, node).length === 0)
   for (const node of placed(scene).replicas) {
     scene.must(`node ${node} has the log from its start`, scene.partition(node, TOPIC)!.logStartOffset === 0)
@@ -87,7 +87,7 @@ const restart = (scene: Scene, id: number, how: "stop" | "crash", meanwhile: () 
   node.crash("killed")
   meanwhile()
   node.start()
-  scene.until("it serves again", () => node.services !== undefined)
+  scene.until("it is ready again", () => node.services !== undefined)
 }
 
 const readerFindsIt = (scene: Scene): void => {
@@ -133,12 +133,12 @@ const startFindsIt =
         store.segments.files.map(({ logPath }) => logPath).join() === paths.join()
       )
       restart(scene, 3, how, harm)
-      scene.until("it is copied again", () => (scene.partition(3, TOPIC)?.store.hostedAt ?? 0) > store.hostedAt)
+      scene.until("it is rebuilt", () => (scene.partition(3, TOPIC)?.store.hostedAt ?? 0) > store.hostedAt)
       mustHeal(scene, [3], 3)
     }
   }
 
-/** Node 3 is away, so node 2 alone holds what the leader has committed, and it loses both ends of its log. */
+/** Node 3 is down, so node 2 is the only follower with the committed records. It then loses both ends of its log. */
 const neverAnswersLess = (scene: Scene): void => {
   const paths = fill(scene, [1, 2, 3])
   scene.cluster.node(3).crash("killed")
@@ -153,7 +153,7 @@ const neverAnswersLess = (scene: Scene): void => {
     restart(scene, 2, how)
     mustFail(scene, 2)
     const { logStartOffset, logEndOffset } = scene.partition(2, TOPIC)!
-    scene.must("its log begins and ends where it did", logStartOffset === 0 && logEndOffset === RECORDS + 2)
+    scene.must("its log has the same start and end offsets", logStartOffset === 0 && logEndOffset === RECORDS + 2)
   }
   scene.cluster.node(3).start()
   mustHeal(scene, [2], 3, RECORDS + 2)
@@ -174,7 +174,7 @@ const incompleteStaysSilent = (scene: Scene): void => {
   scene.cluster.node(2).process!.call(() => {
     isAsked = hosting.promise(store.identity.topicId, 0, 1_000, () => {})
   })
-  scene.must("it answers no promise", !isAsked)
+  scene.must("it makes no promise", !isAsked)
   scene.cluster.node(1).start()
   mustHeal(scene, [2], 3)
 }
@@ -199,7 +199,7 @@ const keptUntilCopied = (scene: Scene): void => {
   mustHeal(scene, [2], 3)
 }
 
-/** The controller that heard of the damage dies before it can act, because a replica is away. */
+/** The controller that learned of the damage cannot act because a replica is down, and then it crashes. */
 const newControllerHears = (scene: Scene): void => {
   const { controller } = scene
   const [leader, damaged, away] = scene.othersThan(controller) as [number, number, number]
@@ -215,7 +215,7 @@ const newControllerHears = (scene: Scene): void => {
   mustHeal(scene, [damaged], 3, RECORDS + 1)
 }
 
-/** Without a controller nothing replaces it, so its silence can be seen. */
+/** Without a controller the replica is not replaced, so the missing acknowledgements can be observed. */
 const stopsAcknowledging = (scene: Scene): void => {
   const { controller } = scene
   const [leader, damaged, healthy] = scene.othersThan(controller) as [number, number, number]
@@ -251,7 +251,7 @@ const lastCopies =
     // An operator restores the files.
     for (const node of replicas) flipBit(scene.cluster.node(node), paths[node]!, 1_000)
     const isHealthy = () => replicas.every((node) => problemsOf(scene, node) === "")
-    scene.until("the scrub ends the problem", () => isHealthy() && placed(scene).isr.length === replicas.length)
+    scene.until("the scrub clears the problem", () => isHealthy() && placed(scene).isr.length === replicas.length)
     mustRead(scene, 0, RECORDS + 1)
   }
 
@@ -284,21 +284,21 @@ const throwsIn =
     scene.must("writes resume in time", scene.kernel.nowMs() - sinceMs < WRITES_RESUME_MS)
     mustHeal(scene, [1], replicas.length)
     scene.finish("a write to the other topic", send(scene, 0, "other"))
-    scene.must("the node lives and leads the other topic", node.lives === 1 && scene.leaderOf("other") === 1)
+    scene.must("the node is up and leads the other topic", node.lives === 1 && scene.leaderOf("other") === 1)
   }
 
-/** The leader trusts what it has just written, but not when it sends it to a follower that was away. */
+/** The leader trusts what it has just written, except when it sends it to a follower that was down. */
 const neverCopied = (scene: Scene): void => {
   scene.cluster.node(3).crash("killed")
   const paths = fill(scene, [1, 2, 3])
   flipBit(scene.cluster.node(1), paths[1]!, 1_000)
   scene.cluster.node(3).start()
-  scene.until("it serves again", () => scene.cluster.serves)
+  scene.until("it is ready again", () => scene.cluster.serves)
   mustHeal(scene, [1], 3)
   scene.must("the follower has seen no damaged batch", scene.cluster.node(3).errors.length === 0)
 }
 
-/** Node 2 is being copied again when the other replicas are lost, so its damaged files are the best copy that is left. */
+/** Node 2 is being rebuilt when the other replicas are lost, so its damaged files are the best remaining copy. */
 const sourceIsLost =
   (replicas: ReadonlyArray<number>, giveUp: (scene: Scene) => void) =>
   (scene: Scene): void => {
@@ -346,13 +346,13 @@ const cannotMoveAside = (scene: Scene): void => {
   scene.until("the controller adds the replica again", () => placed(scene).adding.includes(3))
   scene.pass(500)
   const problem = problemsOf(scene, 3)
-  scene.must(`the node reports the cause, not "${problem}"`, problem.includes(`rename ${directory}: EBUSY`))
+  scene.must(`the node reports the cause, not "${problem}"`, problem.includes(`"rename" failed on ${directory}: EBUSY`))
   scene.finish("a write", send(scene, RECORDS))
   restart(scene, 3, "stop")
   mustHeal(scene, [3], 3, RECORDS + 1)
 }
 
-/** The disk has room for a third of the copy. */
+/** The disk has space for a third of the copy. */
 const copyFillsDisk = (scene: Scene): void => {
   const count = 120
   const configs = new Map([...CONFIGS, ["segment.ms", "200"]])
@@ -396,19 +396,19 @@ const three = (name: string, play: Play["play"], broker: Play["broker"] = {}): P
 })
 
 export const DAMAGE_SCENES: ReadonlyArray<Play> = [
-  three("a leader whose file is damaged gives way, and a reader gets every record", readerFindsIt),
+  three("a leader with a damaged file steps down, and a consumer gets every record", readerFindsIt),
   three("the scrub finds a damaged follower", scrubFindsIt([1, 2, 3], [2]), SCRUBBING),
-  three("a damaged leader of two replicas hands over", scrubFindsIt([1, 2], [1]), SCRUBBING),
-  three("two damaged replicas of three are copied again in turn", scrubFindsIt([1, 2, 3], [1, 2]), SCRUBBING),
+  three("a damaged leader of two replicas transfers leadership", scrubFindsIt([1, 2], [1]), SCRUBBING),
+  three("two damaged replicas of three are rebuilt one at a time", scrubFindsIt([1, 2, 3], [1, 2]), SCRUBBING),
   three("a start after a stop finds missing and short files", startFindsIt("stop")),
   three("a start after a crash finds missing and short files", startFindsIt("crash")),
   three("a replica that has lost its first and last file keeps its position", neverAnswersLess),
-  three("a replica with an incomplete log answers no promise, also after a restart", incompleteStaysSilent),
+  three("a replica with an incomplete log makes no promise, even after a restart", incompleteStaysSilent),
   three("damaged files are kept until the copy is complete", keptUntilCopied, SCRUBBING),
   three("a reset keeps the files of a damaged replica", sourceIsLost([1, 2], resetAfterLoss), SCRUBBING),
   three("a recovery keeps the files of a damaged replica", sourceIsLost([1, 2, 3], recoverAfterLoss), SCRUBBING),
   three("a directory that cannot be moved aside is reported, and a restart heals it", cannotMoveAside, SCRUBBING),
-  three("a copy that fills the disk takes the room of the files that it has replaced", copyFillsDisk),
+  three("a copy that fills the disk reuses the space of the files that it has replaced", copyFillsDisk),
   three("damage is not sent to a follower", neverCopied),
   {
     name: "a new controller replaces a replica that was needed before",
@@ -423,5 +423,5 @@ export const DAMAGE_SCENES: ReadonlyArray<Play> = [
   ...Object.entries(INPUTS).map(([input, method]) =>
     three(`an exception during ${input} fails that replica only`, throwsIn(method))
   ),
-  three("the other one of two replicas takes over from a broken leader", throwsIn("durable", [1, 2]))
+  three("the follower of two replicas takes over from a broken leader", throwsIn("durable", [1, 2]))
 ]

@@ -1,4 +1,7 @@
-/** Nodes whose write-ahead log, checkpoint or metadata snapshot is damaged: when they give up their files, and when they must not. */
+/**
+ * Scenarios in which a node's write-ahead log, checkpoint or metadata snapshot is damaged: when it discards its files,
+ * and when it must not.
+ */
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { clusterHealth } from "@chronik-effect/server/client/kafka/ClusterHealth.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
@@ -74,16 +77,16 @@ const isCounted = (node: ServerNode): boolean => {
 const mustHeal = (scene: Scene, node: ServerNode, end = RECORDS): void => {
   const isWhole = () =>
     isCounted(node) && problemsOf(node) === "" && scene.partition(node.node, TOPIC)?.logEndOffset === end
-  scene.until("the node is whole again", isWhole, 20_000)
+  scene.until("the node has been rebuilt", isWhole, 20_000)
   scene.must("the old files are deleted", asideOn(node).length === 0)
-  scene.must(`no node ends: ${scene.cluster.unexplained}`, scene.cluster.unexplained.length === 0)
+  scene.must(`no node exits: ${scene.cluster.unexplained}`, scene.cluster.unexplained.length === 0)
   mustRead(scene, end)
 }
 
 const mustRefill = (scene: Scene, node: ServerNode, damage: string): void => {
   node.start()
   scene.until("it moves its files aside", () => asideOn(node).length > 0)
-  scene.until("it serves", () => node.services !== undefined)
+  scene.until("it is ready", () => node.services !== undefined)
   mustHeal(scene, node)
   const told = JSON.stringify(Context.get(node.services!, Events).from(0))
   scene.must(`an event names the damage: ${told}`, told.includes("directory-damaged") && told.includes(damage))
@@ -91,7 +94,7 @@ const mustRefill = (scene: Scene, node: ServerNode, damage: string): void => {
 
 const mustRefuse = (scene: Scene, node: ServerNode, reason: string): void => {
   const ending = () => scene.cluster.unexplained.find((sentence) => sentence.startsWith(`node ${node.node} `))
-  scene.until("it ends or moves its files", () => ending() !== undefined || asideOn(node).length > 0, REFUSAL_MS)
+  scene.until("it exits or moves its files", () => ending() !== undefined || asideOn(node).length > 0, REFUSAL_MS)
   scene.must("the files stay in place", asideOn(node).length === 0)
   scene.must(`the error gives the reason: ${ending()}`, ending()!.includes(reason))
 }
@@ -99,7 +102,7 @@ const mustRefuse = (scene: Scene, node: ServerNode, reason: string): void => {
 const flipCheckpoint: Harm = (node) => flipBit(node, CHECKPOINT, 12)
 
 const healsFrom = (name: string, how: "stop" | "crash", damage: string, harm: Harm): Play => ({
-  name: `a node is refilled after ${name}`,
+  name: `a node is rebuilt after ${name}`,
   nodes: 3,
   play: (scene) => {
     const node = fill(scene)
@@ -112,7 +115,7 @@ const healsFrom = (name: string, how: "stop" | "crash", damage: string, harm: Ha
 
 const walOf = (node: ServerNode) => Context.get(node.services!, Wal)
 
-/** Ends the first segment of the node's log, and has it settled and recycled. */
+/** Seals the first segment of the node's WAL, and has it flushed and recycled. */
 const recycleFirstSegment = (scene: Scene, node: ServerNode): void => {
   const process = node.process!
   const wal = walOf(node)
@@ -149,14 +152,14 @@ const keepsFilesWhileCopying = (scene: Scene): void => {
   // Its old connections are closed by then.
   scene.pass(5)
   scene.part(node.node, pair.slice(1))
-  scene.until("it serves", () => node.services !== undefined)
+  scene.until("it is ready", () => node.services !== undefined)
   scene.pass(1_000)
   scene.must("the old files stay meanwhile", !isCounted(node) && asideOn(node).length >= 3)
   scene.must("the node reports it", problemsOf(node)!.includes("directory-damaged: The checkpoint"))
   node.crash("lost")
   node.start()
   scene.part(node.node, pair.slice(1), false)
-  scene.until("the node is whole again", () => isCounted(node) && problemsOf(node) === "", 20_000)
+  scene.until("the node has been rebuilt", () => isCounted(node) && problemsOf(node) === "", 20_000)
   const left = asideOn(node).flatMap((name) => node.disk.service.list(`/data/${name}`))
   scene.must(`only the salvaged replica is left, not ${left}`, left.join() === "9.9.salvaged")
   scene.must("saved conflicts stay", node.disk.service.exists("/data/conflicts"))
@@ -164,7 +167,10 @@ const keepsFilesWhileCopying = (scene: Scene): void => {
   scene.must("the cluster is healthy", scene.ask("the status", clusterHealth).healthy)
 }
 
-/** The node starts on what a power cut leaves after each disk operation of the move. It is stopped before it registers. */
+/**
+ * Starts the node on the state that a power failure leaves after each disk operation of moving the files aside, and
+ * stops it before it registers.
+ */
 const crashesWhileMoving = (scene: Scene): void => {
   const node = fill(scene)
   stop(scene, node)
@@ -223,7 +229,7 @@ const twoAreDamaged = (scene: Scene): void => {
   mustHeal(scene, nodes[0]!)
 }
 
-/** It has not noticed yet that it has lost its majority. */
+/** The controller has not yet noticed that it has lost its majority. */
 const controllerIsCutOff = (scene: Scene): void => {
   const { controller, cluster } = scene
   const [damaged, third] = scene.othersThan(controller).map((node) => cluster.node(node))
@@ -281,9 +287,9 @@ const sourceIsLost = (scene: Scene): void => {
   source!.crash("killed")
   source!.wipe()
   source!.start()
-  scene.until("all serve", () => scene.cluster.serves)
+  scene.until("all nodes are ready", () => scene.cluster.serves)
   scene.ask("the reset", (kafka) => resetPartition(kafka, TOPIC, 0, true))
-  scene.until("the refill ends", () => isCounted(node!) && problemsOf(node!) === "", 20_000)
+  scene.until("the rebuild finishes", () => isCounted(node!) && problemsOf(node!) === "", 20_000)
   scene.must("the old files stay", asideOn(node!).length === 3)
 }
 
@@ -317,9 +323,9 @@ const provesNothing = (scene: Scene): void => {
   mustEnd("written by another version")
 }
 
-/** The first batch of the leader lies in a segment that has left its memory. */
+/** The leader's first batch is in a segment that is no longer in memory. */
 const whileRunning =
-  (harm: (node: ServerNode, position: number) => void, reader: "fetch" | "settler") => (scene: Scene) => {
+  (harm: (node: ServerNode, position: number) => void, reader: "fetch" | "flusher") => (scene: Scene) => {
     const node = fill(scene)
     const wal = walOf(node)
     const { index } = scene.partition(1, TOPIC)!.store
@@ -346,8 +352,8 @@ const RUNNING_HARMS: ReadonlyArray<readonly [string, (node: ServerNode, position
 ]
 
 export const DAMAGED_DIRECTORY_SCENES: ReadonlyArray<Play> = [
-  { name: "a damaged node is not refilled while another replica is down", nodes: 5, play: otherReplicaIsDown },
-  { name: "a refilled node keeps its old files if the source of a copy is lost", nodes: 5, play: sourceIsLost },
+  { name: "a damaged node is not rebuilt while another replica is down", nodes: 5, play: otherReplicaIsDown },
+  { name: "a rebuilt node keeps its old files if the source of a copy is lost", nodes: 5, play: sourceIsLost },
   healsFrom("a flipped bit in its log", "crash", "cannot be read", (node) => flipBit(node, FIRST_SEGMENT, 70)),
   healsFrom("its log is deleted", "crash", "segments are missing", (node) => deleteFile(node, "/data/wal")),
   healsFrom("its log is cut short", "stop", "ends earlier", (node) => shortenFile(node, FIRST_SEGMENT, 2_048)),
@@ -356,19 +362,19 @@ export const DAMAGED_DIRECTORY_SCENES: ReadonlyArray<Play> = [
   ...(
     [
       [
-        "a node is refilled after a flipped bit in its snapshots",
+        "a node is rebuilt after a flipped bit in its snapshots",
         snapshotIsDamaged((node, path) => flipBit(node, path, 40))
       ],
-      ["a node is refilled after its snapshots are deleted", snapshotIsDamaged(deleteFile)],
-      ["a refilled node keeps its old files until its replicas count", keepsFilesWhileCopying],
-      ["a refilled node survives a power cut at each step of the move", crashesWhileMoving],
-      ["two damaged nodes of three are not refilled", twoAreDamaged],
-      ["a damaged node is not refilled on the word of a controller without a majority", controllerIsCutOff],
-      ["a damaged node with the only replica of a partition is not refilled", onlyReplica],
-      ["a damaged node is not refilled while another replica has failed", otherReplicaHasFailed],
-      ["a node is not refilled after an error that proves no damage", provesNothing],
+      ["a node is rebuilt after its snapshots are deleted", snapshotIsDamaged(deleteFile)],
+      ["a rebuilt node keeps its old files until its replicas count", keepsFilesWhileCopying],
+      ["a rebuilt node survives a power failure at each step of moving its files", crashesWhileMoving],
+      ["two damaged nodes of three are not rebuilt", twoAreDamaged],
+      ["a damaged node is not rebuilt on the approval of a controller without a majority", controllerIsCutOff],
+      ["a damaged node with the only replica of a partition is not rebuilt", onlyReplica],
+      ["a damaged node is not rebuilt while another replica has failed", otherReplicaHasFailed],
+      ["a node is not rebuilt after an error that proves no damage", provesNothing],
       ...RUNNING_HARMS.flatMap(([name, harm]) =>
-        (["fetch", "settler"] as const).map(
+        (["fetch", "flusher"] as const).map(
           (reader) =>
             [`a running node heals when the ${reader} meets ${name} in the log`, whileRunning(harm, reader)] as const
         )

@@ -1,4 +1,6 @@
-/** Full and stalled disks: the node gives way to healthy ones, stays useful where there are none, and rejoins. */
+/**
+ * Scenarios with full and stalled disks: the node yields to healthy nodes, stays useful if there are none, and rejoins.
+ */
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { diskProblemOf, isSick } from "@chronik-effect/core/metadata/SickNodes.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -21,11 +23,11 @@ import type { Play, Scene } from "./Scene.ts"
 const STALL_MS = 400
 const RESUME_MS = 5_000
 const LARGE = new Uint8Array(30_000)
-/** Followers leave the in-sync set for their disk, not for their lag. */
+/** Makes followers leave the in-sync set because of their disk, not their lag. */
 const broker = { "disk.stall.timeout.ms": String(STALL_MS), "replica.lag.time.max.ms": "30000" }
 
 const rest = ({ until, cluster }: Scene): void =>
-  until("all are at rest", () => restless(cluster.nodes) === undefined, 20_000)
+  until("the cluster converges", () => restless(cluster.nodes) === undefined, 20_000)
 
 const problemsOf = ({ services }: ServerNode): ReadonlyArray<string> =>
   Context.get(services!, NodeHealth).all.map(({ kind }) => kind)
@@ -40,7 +42,7 @@ const write = (scene: Scene, topic: string, count: number, value = LARGE): void 
     })
   )
 
-/** Writes, whatever comes of it, until the nodes have run out of the space that their logs had allocated. */
+/** Writes, ignoring errors, until the nodes have used up the space that their logs had allocated. */
 const exhaust = (scene: Scene, topic: string, nodes: ReadonlyArray<ServerNode>): void => {
   const client = scene.cluster.makeClient()
   const writes = Effect.gen(function* () {
@@ -106,7 +108,7 @@ const givesWay = (how: "full" | "stalled") => (scene: Scene) => {
   write(scene, "t", 3)
   scene.must("writes resume in time", scene.kernel.nowMs() - sinceMs < RESUME_MS)
   if (how === "stalled")
-    scene.until("it sends clients away", () => problemsOf(node).includes("no-controller"), RESUME_MS)
+    scene.until("it directs clients to other nodes", () => problemsOf(node).includes("no-controller"), RESUME_MS)
   mustRead(scene, "alone")
   scene.ask("a new topic", (kafka) => createTopic(kafka, { name: "new", partitions: 3, replicationFactor: 1 }))
   const placed = image().topic("new")!.partitions
@@ -126,7 +128,7 @@ const givesWay = (how: "full" | "stalled") => (scene: Scene) => {
   scene.must("it is the same process, without a problem", node.lives === 1 && problemsOf(node).length === 0)
 }
 
-/** The promise that would have told it is lost. */
+/** The promise request that would have informed the node is lost. */
 const resigns = (scene: Scene): void => {
   const sick = scene.othersThan(scene.controller)[0]!
   const { node } = begun(scene, sick)
@@ -171,12 +173,12 @@ const allFull = (free: (scene: Scene) => void) => (scene: Scene) => {
   write(scene, "t", 60)
   scene.pass(2_000)
   for (const { node, disk } of cluster.nodes) cluster.disk(node).fill(disk)
-  // Without a healthy majority a replicated topic takes nothing, so each disk is finished by a topic of its own.
+  // Without a healthy majority a replicated topic accepts nothing, so each disk is filled through its own topic.
   for (const node of cluster.nodes) {
     create(scene, `own${node.node}`, [node.node])
     exhaust(scene, node.node === 1 ? "t" : `own${node.node}`, [node])
   }
-  scene.until("all are known to be sick", () =>
+  scene.until("all nodes are known to be unhealthy", () =>
     cluster.nodes.every(({ node }) => isSick(imageAt(cluster.node(1))!.brokers, node))
   )
   const old = cluster.node(scene.controller)
@@ -189,12 +191,16 @@ const allFull = (free: (scene: Scene) => void) => (scene: Scene) => {
     "the old controller has caught up",
     () => new Set(cluster.nodes.map((one) => imageAt(one)!.offset)).size === 1
   )
-  // More than the log keeps for metadata in its own files.
+  // More than the WAL reserves for metadata.
   for (let i = 0; i < 10; i++) configure(scene, old, String(i))
   mustRead(scene, "t")
   mustRead(scene, "other")
   free(scene)
-  scene.until("all have room again", () => cluster.nodes.every((node) => diskProblemAt(node) === undefined), 20_000)
+  scene.until(
+    "all nodes have space again",
+    () => cluster.nodes.every((node) => diskProblemAt(node) === undefined),
+    20_000
+  )
   write(scene, "other", 3)
 }
 
@@ -211,7 +217,10 @@ const configure = (scene: Scene, node: ServerNode, value: string): void => {
   scene.until(`all apply change ${value}`, () => scene.cluster.nodes.every(has))
 }
 
-/** The answers of the controller lose what 6c70fb8 does not say, and heartbeats what it does not read. */
+/**
+ * Imitates a controller of the previous release by removing the fields that it lacks from heartbeats and their
+ * responses.
+ */
 const downgradeController = (scene: Scene): void => {
   for (const node of scene.cluster.nodes) {
     const incoming = switchOf(node)
@@ -269,7 +278,7 @@ const alone = (scene: Scene): void => {
   exhaust(scene, "t", [node])
   scene.pass(5_000)
   disk.cure()
-  scene.until("it has room", () => reported() === "")
+  scene.until("it has space", () => reported() === "")
   const recoveryMs = (): number => {
     disk.stall()
     run(
@@ -287,7 +296,10 @@ const alone = (scene: Scene): void => {
   scene.must(`each problem is reported once: ${seen}`, seen.length === 6)
 }
 
-/** A controller that is cut off fills every segment with entries that nobody commits. The first segment waits for them. */
+/**
+ * An isolated controller fills every segment with entries that are never committed. They keep the first segment from
+ * being recycled.
+ */
 const uncommittedMetadata = (scene: Scene): void => {
   const node = scene.cluster.node(scene.controller)
   const wal = Context.get(node.services!, Wal)
@@ -328,20 +340,25 @@ const uncommittedMetadata = (scene: Scene): void => {
 }
 
 export const DISK_SCENES: ReadonlyArray<Play> = [
-  { name: "a node with a full disk gives way, and rejoins when it has room", nodes: 3, broker, play: givesWay("full") },
   {
-    name: "a node with a stalled disk gives way, and rejoins when it responds",
+    name: "a node with a full disk steps down, and rejoins when it has space",
+    nodes: 3,
+    broker,
+    play: givesWay("full")
+  },
+  {
+    name: "a node with a stalled disk steps down, and rejoins when the disk responds",
     nodes: 3,
     broker,
     play: givesWay("stalled")
   },
   {
-    name: "a stalled controller hands over although its metadata calls another node sick",
+    name: "a stalled controller transfers leadership although its metadata marks another node unhealthy",
     nodes: 3,
     broker,
     play: stallsBesideRecovery
   },
-  { name: "a stalled node that hears of no election resigns", nodes: 3, broker, play: resigns },
+  { name: "a stalled node resigns without being notified of an election", nodes: 3, broker, play: resigns },
   { name: "a node with a full disk leaves the metadata log to a healthy one", nodes: 3, broker, play: doesNotCampaign },
   {
     name: "three full disks stay readable, and deleting a topic frees them",
@@ -356,7 +373,12 @@ export const DISK_SCENES: ReadonlyArray<Play> = [
     play: allFull((scene) => scene.ask("the deletion", (kafka) => deleteRecords(kafka, "t", 0, -1)))
   },
   { name: "an older controller fences a node with a full disk", nodes: 3, broker, play: oldController(false) },
-  { name: "an older controller leaves a full node what only it has", nodes: 3, broker, play: oldController(true) },
+  {
+    name: "under an older controller a full node keeps its unreplicated partitions",
+    nodes: 3,
+    broker,
+    play: oldController(true)
+  },
   { name: "a node that recovers under an older controller rejoins", nodes: 3, broker, play: oldControllerFindsNote },
   {
     name: "a single node reports a full and a stalled disk",
@@ -366,7 +388,7 @@ export const DISK_SCENES: ReadonlyArray<Play> = [
     play: alone
   },
   {
-    name: "a log that is full of uncommitted metadata takes the next leader's entries",
+    name: "a WAL that is full of uncommitted metadata accepts the next leader's entries",
     nodes: 3,
     sets: ["fsyncJitterMs=0"],
     play: uncommittedMetadata

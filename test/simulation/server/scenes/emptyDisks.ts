@@ -1,4 +1,4 @@
-/** Nodes that come back with an empty disk under their old id. */
+/** Scenarios in which a node returns with an empty disk under its old id. */
 
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
@@ -28,7 +28,7 @@ const wipe = ({ cluster }: Scene, number: number): void => {
 const quorumOf = (scene: Scene) => Context.get(scene.cluster.node(scene.controller).services!, MetadataLog).quorum()
 
 const takenIn = (scene: Scene): void => {
-  scene.until("all serve", () => scene.cluster.serves)
+  scene.until("all nodes are ready", () => scene.cluster.serves)
   scene.until("all vote and hold the topic", () =>
     scene.cluster.nodes.every(({ services }) => {
       const { voters } = Context.get(services!, MetadataLog).quorum().configuration
@@ -37,7 +37,7 @@ const takenIn = (scene: Scene): void => {
     })
   )
   scene.pass(500)
-  scene.must(`all are at rest, but ${restless(scene.cluster.nodes)}`, restless(scene.cluster.nodes) === undefined)
+  scene.must(`the cluster converges, but ${restless(scene.cluster.nodes)}`, restless(scene.cluster.nodes) === undefined)
 }
 
 const begun = (scene: Scene): void => {
@@ -55,13 +55,13 @@ const inTurns = (scene: Scene): void => {
   scene.must("no record is lost", scene.partition(scene.leaderOf(TOPIC), TOPIC)!.highWatermark === 4)
 }
 
-/** The controller asks at each look that it may vote, and is refused. */
+/** At each check the controller tries to make the node a voter, which is rejected. */
 const behind = (scene: Scene): void => {
   begun(scene)
   const [node] = scene.othersThan(scene.controller)
   wipe(scene, node!)
   scene.cluster.disk(node!).slowDown(1_000)
-  scene.until("it learns", () => quorumOf(scene).configuration.learners.length === 1)
+  scene.until("it is a learner", () => quorumOf(scene).configuration.learners.length === 1)
   scene.pass(1_000)
   scene.cluster.disk(node!).slowDown(1)
   takenIn(scene)
@@ -76,7 +76,7 @@ const oneOfTwo =
     write(scene)
     wipe(scene, node)
     const survivor = () => scene.partition(others[1]!, TOPIC)!
-    scene.until("all serve", () => scene.cluster.serves)
+    scene.until("all nodes are ready", () => scene.cluster.serves)
     const sinceMs = scene.kernel.nowMs()
     write(scene)
     scene.must("writes resume within 2 s", scene.kernel.nowMs() - sinceMs < 2_000)
@@ -92,5 +92,5 @@ export const EMPTY_DISK_SCENES: ReadonlyArray<Play> = [
     play: oneOfTwo(lost)
   })),
   { name: "all disks are replaced by empty ones, one after the other", nodes: 3, play: inTurns },
-  { name: "a change of the voters that is refused leaves nothing that waits", nodes: 3, play: behind }
+  { name: "a rejected voter change leaves no pending command", nodes: 3, play: behind }
 ]

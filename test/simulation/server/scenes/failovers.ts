@@ -1,4 +1,4 @@
-/** What clients of the other nodes notice when one dies. */
+/** Scenarios for what the clients of other nodes notice when one node fails. */
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
@@ -8,7 +8,7 @@ import type { Play, Scene } from "./Scene.ts"
 const TOPIC = "t"
 const PARTITIONS = [0, 1, 2]
 const SHIPPED = { "broker.heartbeat.interval.ms": "100", "broker.session.timeout.ms": "2000" }
-/** An election and some round trips, and less than any pause between two attempts. */
+/** Enough for an election and a few round trips, but shorter than any retry backoff. */
 const PROMPT_MS = 20
 
 const makeTopic = (scene: Scene): void => {
@@ -23,7 +23,7 @@ const write = (scene: Scene, partition: number): void =>
     )
   )
 
-/** Until then it is no part of any quorum, and the death of another node would silence all partitions. */
+/** Until the node has caught up it is not part of any quorum, so another failure would block all partitions. */
 const returns = (scene: Scene): void => {
   makeTopic(scene)
   const { controller, cluster } = scene
@@ -33,16 +33,19 @@ const returns = (scene: Scene): void => {
   scene.pass(1_600)
   write(scene, partition)
   cluster.node(away).start()
-  scene.until("it serves", () => cluster.serves)
+  scene.until("it is ready", () => cluster.serves)
   scene.until("it has the record", () => scene.partition(away, TOPIC, partition)?.logEndOffset === 1, PROMPT_MS)
 }
 
-/** Answers leave a connection in order: records wait behind this one. */
+/**
+ * Checks that Metadata returns promptly. Responses on a connection are ordered, so produce responses would wait behind
+ * it.
+ */
 const mustDescribe = (scene: Scene, node: number): void => {
   const asked = scene.start(
     Effect.flatMap(scene.connection(node), (to) => to.request(MetadataApi, { topics: [{ name: TOPIC }] }))
   )
-  scene.until("Metadata is answered", () => asked.exit?._tag === "Success", PROMPT_MS)
+  scene.until("Metadata returns", () => asked.exit?._tag === "Success", PROMPT_MS)
 }
 
 const controllerDies = (scene: Scene): void => {
@@ -62,7 +65,7 @@ const leaderIsSilent = (scene: Scene): void => {
   mustDescribe(scene, other!)
 }
 
-/** A record that is appended and never acknowledged is read all the same, once the node is back. */
+/** A record that is appended but never acknowledged would still become readable once the node is back. */
 const tooFew = (scene: Scene): void => {
   const configs = new Map([["min.insync.replicas", "3"]])
   scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1, replicationFactor: 3, configs }))
@@ -72,15 +75,15 @@ const tooFew = (scene: Scene): void => {
   const away = scene.cluster.node(scene.othersThan(leader)[0]!)
   away.crash("killed")
   scene.until("Metadata names two in sync", () => partition.inSyncReplicas === 2)
-  scene.must("acks=all is refused before the append", partition.lacksReplicas)
+  scene.must("acks=all is rejected before the append", partition.lacksReplicas)
   away.start()
-  scene.until("it is taken again", () => !partition.lacksReplicas)
+  scene.until("acks=all is accepted again", () => !partition.lacksReplicas)
   write(scene, 0)
 }
 
 export const FAILOVER_SCENES: ReadonlyArray<Play> = [
-  { name: "a node that is back is sent what it lacks at once", play: returns },
+  { name: "a restarted node is sent its missing records immediately", play: returns },
   { name: "Metadata waits for the next controller and no longer", play: controllerDies },
   { name: "Metadata of an old topic waits for none of its leaders", play: leaderIsSilent },
-  { name: "a replica on a node that has died does not count for min.insync.replicas", play: tooFew }
+  { name: "a replica on a failed node does not count for min.insync.replicas", play: tooFew }
 ].map((scene) => ({ ...scene, nodes: 3, sets: ["fsyncJitterMs=0"], broker: SHIPPED }))

@@ -1,4 +1,4 @@
-/** Empty nodes that are started together, and were not all told of the same peers. */
+/** Scenarios in which empty nodes start together with different peer lists. */
 import { standingCommand } from "@chronik-effect/core/metadata/Standing.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
@@ -7,7 +7,7 @@ import { PEER_PORT, ServerNode } from "../ServerNode.ts"
 import { addressOf } from "../SimTcpNetwork.ts"
 import type { Play, Scene } from "./Scene.ts"
 
-/** On the machine of a node of the scene. */
+/** Starts a new node on the host of one of the scenario's nodes. */
 const started = ({ kernel, cluster, must }: Scene, node: number, peers: ReadonlyArray<number>): ServerNode => {
   const made = new ServerNode({
     kernel,
@@ -18,7 +18,7 @@ const started = ({ kernel, cluster, must }: Scene, node: number, peers: Readonly
     disk: new SimulatedDisk(node),
     machineDisk: cluster.disk(node),
     clockRate: 1,
-    onEnd: (reason) => must(`node ${node} goes on, but ${reason}`, false),
+    onEnd: (reason) => must(`node ${node} keeps running, but ${reason}`, false),
     onError: (sentence) => must(`node ${node} logs no error, but ${sentence}`, false)
   })
   made.start()
@@ -31,7 +31,7 @@ const play = (founders: ReadonlyArray<number>) => (scene: Scene) => {
   const joiner = started(scene, 4, [1, 4])
   scene.pass(1_000)
   const nodes = [first, joiner, ...founders.slice(1).map((node) => started(scene, node, founders))]
-  scene.until("the cluster begins", () => first.services !== undefined)
+  scene.until("the cluster bootstraps", () => first.services !== undefined)
   const takeIn = Context.get(first.services!, MetadataStore).propose(standingCommand(4, "member"))
   first.process!.call(() => scene.cluster.network.run(first.process!, takeIn))
   const knowsAll = ({ services }: ServerNode) =>
@@ -40,6 +40,6 @@ const play = (founders: ReadonlyArray<number>) => (scene: Scene) => {
 }
 
 export const FORMATION_SCENES: ReadonlyArray<Play> = [
-  { name: "a node that is to join waits for a cluster that has not begun", nodes: 4, play: play([1, 2, 3]) },
-  { name: "a node that is to join waits for one that begins alone", nodes: 4, play: play([1]) }
+  { name: "a joining node waits for a cluster that has not bootstrapped", nodes: 4, play: play([1, 2, 3]) },
+  { name: "a joining node waits for a node that bootstraps alone", nodes: 4, play: play([1]) }
 ]

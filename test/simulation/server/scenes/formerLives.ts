@@ -1,4 +1,7 @@
-/** A compacted partition leaves a node that is down, forgets a tombstone, and goes back to that node, which still has the key. */
+/**
+ * Scenarios in which a compacted partition is moved off a node that is down, drops a tombstone, and is moved back to
+ * that node, which still has the key.
+ */
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
@@ -50,7 +53,7 @@ const forgetEntries = (scene: Scene, nodes: ReadonlyArray<number>): void => {
     saveSnapshot(scene, id)
     node.crash("killed")
     node.start()
-    scene.until("it serves again", () => node.services !== undefined)
+    scene.until("it is ready again", () => node.services !== undefined)
   }
   scene.pass(3_000)
   // Each election has removed the learner and added it once more.
@@ -72,15 +75,15 @@ const awayAndBack =
     put(scene, "doomed", "value")
     scene.pass(200)
     node.crash("killed")
-    scene.ask("the move", (kafka) => reassign(kafka, TOPIC, [0], stay))
-    scene.until("it is moved", () => placed().target.length === 0 && placed().replicas.length === 2)
+    scene.ask("the reassignment", (kafka) => reassign(kafka, TOPIC, [0], stay))
+    scene.until("it is reassigned", () => placed().target.length === 0 && placed().replicas.length === 2)
     put(scene, "doomed", null)
     for (let i = 0; i < 40 && isKept(); i++) {
       put(scene, "other", `${i}`)
       scene.pass(1_000)
     }
     scene.must("the tombstone is gone", !isKept())
-    scene.ask("the move back", (kafka) => reassign(kafka, TOPIC, [0], [...stay, away]))
+    scene.ask("the reassignment back", (kafka) => reassign(kafka, TOPIC, [0], [...stay, away]))
     scene.pass(500)
     if (bySnapshot) forgetEntries(scene, stay)
     for (const life of ["when it is back", "after another start"]) {
@@ -88,7 +91,7 @@ const awayAndBack =
       scene.until("it counts", () => node.services !== undefined && placed().isr.length === 3)
       scene.pass(3_000)
       scene.must(`it has what was written meanwhile, ${life}`, holds(scene, away, "other"))
-      scene.must(`the deleted key stays so, ${life}`, !holds(scene, away, "doomed"))
+      scene.must(`the key stays deleted, ${life}`, !holds(scene, away, "doomed"))
       node.crash("killed")
     }
   }
@@ -96,6 +99,6 @@ const awayAndBack =
 const broker = { "log.cleaner.backoff.ms": "100" }
 
 export const FORMER_LIFE_SCENES: ReadonlyArray<Play> = [
-  { name: "a node that reads of its removal and its return begins anew", nodes: 3, broker, play: awayAndBack(false) },
-  { name: "a node whose removal a snapshot passes over begins anew", nodes: 3, broker, play: awayAndBack(true) }
+  { name: "a node that replays its removal and its return resets its log", nodes: 3, broker, play: awayAndBack(false) },
+  { name: "a node whose removal is hidden by a snapshot resets its log", nodes: 3, broker, play: awayAndBack(true) }
 ]

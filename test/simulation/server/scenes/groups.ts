@@ -1,4 +1,4 @@
-/** Groups and their committed offsets, where coordinators come and go. */
+/** Scenarios for groups and their committed offsets while coordinators change. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
@@ -13,7 +13,7 @@ import type { Play, Scene } from "./Scene.ts"
 const GROUP = "g"
 const TOPIC = "t"
 const OFFSETS = "__consumer_offsets"
-/** Versions that name topics. */
+/** The last version that identifies topics by name. */
 const BY_NAME_MAX = 9
 
 const commitAt = (connection: Connection, committedOffset: number) =>
@@ -27,7 +27,7 @@ const commitAt = (connection: Connection, committedOffset: number) =>
 const commit = (kafka: KafkaClient, offset: number) =>
   kafka.atCoordinator(GROUP, (connection) => commitAt(connection, offset))
 
-/** What this broker says; undefined: it does not say. */
+/** Returns the committed offset according to this broker, or undefined if it returns an error. */
 const committedAt = (connection: Connection) =>
   Effect.catch(committedOffsetAt(connection, GROUP, TOPIC), (error) =>
     error.kind === "broker" ? Effect.succeed(undefined) : error
@@ -60,27 +60,27 @@ const sleeper = (scene: Scene): void => {
   scene.cluster.node(old).process!.pause()
   coordinatorOf(scene, old)
   scene.ask("the second commit", (kafka) => commit(kafka, 2))
-  // It finds the question in its socket.
+  // The old coordinator finds the request in its socket.
   scene.cluster.node(old).process!.resume()
-  const exit = scene.ended("the question to the old coordinator", asked)
-  scene.must("it is answered", exit._tag === "Success")
+  const exit = scene.ended("the request to the old coordinator", asked)
+  scene.must("it gets a response", exit._tag === "Success")
   const found = exit._tag === "Success" ? exit.value : undefined
-  scene.must(`it says ${found}, and 2 is committed`, found === undefined || found === 2)
+  scene.must(`it returns ${found}, but 2 is committed`, found === undefined || found === 2)
 }
 
 const cutOff = (scene: Scene): void => {
   const old = begun(scene)
   const others = scene.cluster.nodes.map(({ node }) => node).filter((node) => node !== old)
   const ask = Effect.flatMap(scene.connection(old), committedAt)
-  scene.must("the coordinator knows it", scene.finish("the first question", ask) === 1)
+  scene.must("the coordinator knows it", scene.finish("the first request", ask) === 1)
   scene.part(old, others)
   coordinatorOf(scene, old)
   scene.ask("the second commit", (kafka) => commit(kafka, 2))
-  const found = scene.finish("the question to the old coordinator", ask)
-  scene.must(`it says ${found}, and 2 is committed`, found === undefined)
+  const found = scene.finish("the request to the old coordinator", ask)
+  scene.must(`it returns ${found}, but 2 is committed`, found === undefined)
 }
 
-/** The coordinator writes it down and can tell nobody: whoever follows does not have it. */
+/** The coordinator writes the commit but cannot replicate it, so its successor does not have it. */
 const unheard = (scene: Scene): void => {
   const old = begun(scene)
   const others = scene.cluster.nodes.map(({ node }) => node).filter((node) => node !== old)
@@ -99,19 +99,22 @@ const unheard = (scene: Scene): void => {
   scene.must(`${found} is committed, and 2 was ${isTold ? "" : "not "}acknowledged`, found === (isTold ? 2 : 1))
 }
 
-/** Nobody else takes over: what was asked for is to be had again when the others are back, and members are members still. */
+/**
+ * No other node takes over. When the others are back, the offsets are available again and the members are still in the
+ * group.
+ */
 const alone = (scene: Scene): void => {
   const old = begun(scene)
   const ask = Effect.flatMap(scene.connection(old), committedAt)
   const others = scene.cluster.nodes.map(({ node }) => node).filter((node) => node !== old)
   for (const node of others) scene.cluster.node(node).process!.pause()
-  scene.until("the coordinator is out of reach", () => scene.finish("the question", ask) === undefined)
+  scene.until("the coordinator is isolated", () => scene.finish("the request", ask) === undefined)
   for (const node of others) scene.cluster.node(node).process!.resume()
   const found = scene.ask("the committed offset", (kafka) => committedOffset(kafka, GROUP, TOPIC))
-  scene.must(`it says ${found}, and 1 is committed`, found === 1)
+  scene.must(`it returns ${found}, but 1 is committed`, found === 1)
 }
 
-/** The list of groups wakes no coordinator. That it is cut off is said to it: the moment must fall within one write. */
+/** ListGroups does not wake a coordinator. The isolation is faked, because it must fall within a single write. */
 const unasked = (scene: Scene): void => {
   const node = begun(scene)
   const partition = [0, 1].map((at) => scene.partition(node, OFFSETS, at)!).find((one) => one.logEndOffset > 0)!
@@ -120,8 +123,8 @@ const unasked = (scene: Scene): void => {
   scene.until("a write is under way", () => partition.logEndOffset > partition.highWatermark)
   for (const value of [true, false]) {
     Object.defineProperty(partition, "isCutOff", { value, configurable: true })
-    const found = scene.finish("the question", Effect.flatMap(scene.connection(node), committedAt))
-    scene.must("it does not answer yet", found === undefined)
+    const found = scene.finish("the request", Effect.flatMap(scene.connection(node), committedAt))
+    scene.must("it returns no offset yet", found === undefined)
   }
   scene.until("it is written", () => partition.logEndOffset === partition.highWatermark)
   const listed = Effect.flatMap(scene.connection(node), (connection) => connection.requestIn(ListGroupsApi, 0, {}))
@@ -129,9 +132,9 @@ const unasked = (scene: Scene): void => {
 }
 
 export const GROUP_SCENES: ReadonlyArray<Play> = [
-  { name: "a coordinator that slept tells no old offsets", nodes: 3, play: sleeper },
-  { name: "a coordinator that is cut off tells no old offsets", nodes: 3, play: cutOff },
+  { name: "a coordinator that was paused returns no stale offsets", nodes: 3, play: sleeper },
+  { name: "an isolated coordinator returns no stale offsets", nodes: 3, play: cutOff },
   { name: "a commit that no other node has is not acknowledged", nodes: 3, play: unheard },
-  { name: "a coordinator that was cut off goes on when the others are back", nodes: 3, play: alone },
-  { name: "a coordinator that was cut off during a write goes on without being asked", nodes: 3, play: unasked }
+  { name: "an isolated coordinator resumes when the others are back", nodes: 3, play: alone },
+  { name: "a coordinator that was isolated during a write resumes without a request", nodes: 3, play: unasked }
 ]

@@ -1,4 +1,7 @@
-/** Partitions that are placed by what a node knew, and get to the controller when one of their nodes has left. */
+/**
+ * Scenarios in which partitions are placed using stale metadata, and reach the controller after one of their nodes has
+ * left.
+ */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { standingCommand } from "@chronik-effect/core/metadata/Standing.ts"
@@ -15,7 +18,7 @@ const propose = (scene: Scene, node: number, command: Command): CommandResult =>
   const results: Array<CommandResult> = []
   const proposal = Effect.map(storeOf(scene, node).propose(command), (result) => results.push(result))
   process!.call(() => scene.cluster.network.run(process!, proposal))
-  scene.until(`${command._tag} is answered`, () => results.length > 0)
+  scene.until(`${command._tag} gets a response`, () => results.length > 0)
   return results[0]!
 }
 
@@ -40,7 +43,7 @@ const late = (forget: (node: number) => Command) => (scene: Scene) => {
   scene.cluster.node(gone).crash("killed")
   scene.until("it is fenced", () => image().brokers.get(gone)!.fenced)
   propose(scene, asked, forget(gone))
-  scene.until("it is forgotten", () => !image().brokers.has(gone))
+  scene.until("it is unregistered", () => !image().brokers.has(gone))
   scene.ask("a topic", (kafka) => createTopic(kafka, { name: "t", partitions: 1, replicationFactor: 1 }))
   const { topicId } = image().topic("t")!
   const more: Command = { _tag: "CreatePartitions", topicId, from: 1, partitions: on(gone) }
@@ -48,21 +51,21 @@ const late = (forget: (node: number) => Command) => (scene: Scene) => {
     for (const command of [creation("b", gone), more]) {
       const result = propose(scene, node, command)
       const isRefused = result._tag === "Rejected" && result.errorCode === ErrorCode.INVALID_REPLICA_ASSIGNMENT
-      scene.must(`${command._tag} is refused, not ${result._tag}`, isRefused)
+      scene.must(`${command._tag} is rejected, not ${result._tag}`, isRefused)
     }
   }
-  scene.must("nothing is made", image().topicCount === 1 && image().topic("t")!.partitions.length === 1)
-  scene.must("one that comes again has the result of its first time", propose(scene, asked, first)._tag === "Applied")
+  scene.must("nothing is created", image().topicCount === 1 && image().topic("t")!.partitions.length === 1)
+  scene.must("a retry returns the result of the first attempt", propose(scene, asked, first)._tag === "Applied")
 }
 
 export const LATE_PARTITION_SCENES: ReadonlyArray<Play> = [
   {
-    name: "no partition is made on a node that has left",
+    name: "no partition is created on a node that has left",
     nodes: 3,
     play: late((node) => standingCommand(node, "leaving"))
   },
   {
-    name: "no partition is made on a node that was unregistered",
+    name: "no partition is created on a node that was unregistered",
     nodes: 3,
     play: late((nodeId) => ({ _tag: "UnregisterNode", nodeId }))
   }

@@ -1,4 +1,4 @@
-/** Changes of metadata: when they are answered, and what is left of them after a fail-over. */
+/** Scenarios for metadata changes: when they are acknowledged, and what survives a failover. */
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
@@ -13,12 +13,13 @@ const TOPIC = "t"
 const KEY = "retention.ms"
 const EARLY = { "metadata.acks": "leader" }
 const EVEN_DISKS = ["fsyncJitterMs=0"]
-/** No sync ends while a scene looks. */
+/** Slow enough that no sync completes during a scenario. */
 const STUCK = 1_000_000
 /** Many round trips and syncs, and less than any timeout. */
 const AMPLE_MS = 50
 
-const rest = ({ until, cluster }: Scene): void => until("all are at rest", () => restless(cluster.nodes) === undefined)
+const rest = ({ until, cluster }: Scene): void =>
+  until("the cluster converges", () => restless(cluster.nodes) === undefined)
 
 const begun = (scene: Scene) => {
   scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1, replicationFactor: 3 }))
@@ -31,7 +32,7 @@ const slowDown = ({ cluster }: Scene, nodes: ReadonlyArray<number>, times: numbe
   for (const node of nodes) cluster.disk(node).slowDown(times)
 }
 
-/** Asks that node, and gives it ample time. Null removes the key. */
+/** Sends a config change to that node, and gives it ample time. Null removes the key. */
 const change = (scene: Scene, node: number, value: string | null) => {
   const configs = [{ name: KEY, configOperation: value === null ? ConfigOp.DELETE : ConfigOp.SET, value }]
   const resources = [{ resourceType: ConfigResource.TOPIC, resourceName: TOPIC, configs }]
@@ -66,15 +67,15 @@ const byLeader = (scene: Scene): void => {
   const { controller, others } = begun(scene)
   slowDown(scene, [controller, ...others], STUCK)
   const asked = change(scene, others[0]!, "1000")
-  scene.must("it is not answered before it is on a disk", asked.exit === undefined)
+  scene.must("it is not acknowledged before it is on a disk", asked.exit === undefined)
   slowDown(scene, [controller], 1)
   scene.until("the controller's disk is enough", () => isAcknowledged(asked), AMPLE_MS)
-  scene.must("it is not in force before its commit", allHave(scene, undefined))
+  scene.must("it does not take effect before it is committed", allHave(scene, undefined))
   slowDown(scene, others, 1)
-  scene.until("it is in force everywhere", () => allHave(scene, "1000"))
+  scene.until("it takes effect everywhere", () => allHave(scene, "1000"))
 }
 
-/** Judged by an image without the first change, the second one would remove nothing. */
+/** If the second change were checked against an image without the first, it would remove nothing. */
 const inOrder = (scene: Scene): void => {
   const { controller, others } = begun(scene)
   slowDown(scene, others, STUCK)
@@ -83,7 +84,7 @@ const inOrder = (scene: Scene): void => {
   slowDown(scene, others, 1)
   scene.until("the key is removed", () => isAcknowledged(removed))
   scene.pass(AMPLE_MS)
-  scene.must("nobody has the key", allHave(scene, undefined))
+  scene.must("no node has the key", allHave(scene, undefined))
 }
 
 const lost = (scene: Scene): void => {
@@ -95,8 +96,8 @@ const lost = (scene: Scene): void => {
   for (const node of others) cluster.node(node).crash("lost")
   slowDown(scene, others, 1)
   for (const node of others) cluster.node(node).start()
-  scene.until("the others go on without it", () => cluster.serves)
-  scene.must("nobody has it while the old controller is away", allHave(scene, undefined))
+  scene.until("the others continue without it", () => cluster.serves)
+  scene.must("no node has it while the old controller is isolated", allHave(scene, undefined))
   scene.part(controller, others, false)
   rest(scene)
   scene.must("nor when it is back", allHave(scene, undefined))
@@ -106,13 +107,13 @@ const lost = (scene: Scene): void => {
   scene.must("nor when it has read its disk again", allHave(scene, undefined))
 }
 
-/** Two flights of the log: the end of the first says nothing of the second. */
+/** Two group commits of the WAL: completing the first says nothing about the second. */
 const twoFlights = (scene: Scene): void => {
   scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1, replicationFactor: 1 }))
   slowDown(scene, [1], 1_000)
   change(scene, 1, "1000")
   const second = change(scene, 1, "2000")
-  scene.until("the second change is answered", () => isAcknowledged(second))
+  scene.until("the second change is acknowledged", () => isAcknowledged(second))
   scene.cluster.node(1).crash("lost")
   slowDown(scene, [1], 1)
   scene.begin()
@@ -125,7 +126,7 @@ const bySnapshot = (scene: Scene): void => {
   const restart = (nodes: ReadonlyArray<number>): void => {
     for (const node of nodes) cluster.node(node).crash("killed")
     for (const node of nodes) cluster.node(node).start()
-    scene.until("they serve", () => nodes.every((node) => cluster.node(node).services !== undefined))
+    scene.until("they are ready", () => nodes.every((node) => cluster.node(node).services !== undefined))
   }
   const away = others[0]!
   cluster.node(away).crash("killed")
@@ -148,16 +149,16 @@ const bySnapshot = (scene: Scene): void => {
 export const METADATA_SCENES: ReadonlyArray<Play> = [
   { name: "a change of configs waits for the disks of a majority", nodes: 3, sets: EVEN_DISKS, play: byQuorum },
   { name: "metadata.acks=leader waits for the controller's disk only", nodes: 3, broker: EARLY, play: byLeader },
-  { name: "a change builds on one that was answered early", nodes: 3, broker: EARLY, play: inOrder },
-  { name: "a change that was answered early and lost is applied nowhere", nodes: 3, broker: EARLY, play: lost },
+  { name: "a change builds on one that was acknowledged early", nodes: 3, broker: EARLY, play: inOrder },
+  { name: "a change that was acknowledged early and lost is applied nowhere", nodes: 3, broker: EARLY, play: lost },
   {
-    name: "a change that is answered survives a power cut, also right behind another one",
+    name: "an acknowledged change survives a power failure, even right after another change",
     nodes: 1,
     sets: EVEN_DISKS,
     play: twoFlights
   },
   {
-    name: "a node that was given a snapshot goes on from it, also after a restart",
+    name: "a node that received a snapshot continues from it, even after a restart",
     nodes: 3,
     broker: { "metadata.log.max.record.bytes.between.snapshots": "1" },
     play: bySnapshot

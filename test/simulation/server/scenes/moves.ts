@@ -1,4 +1,4 @@
-/** Replicas that are added under a throttle, and those that leave. */
+/** Scenarios for reassignments: replicas that are added under a throttle, and replicas that are removed. */
 import { INTAKE_RATE, MOVE_RATE } from "@chronik-effect/core/config/MoveRate.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
@@ -40,12 +40,12 @@ const write = (scene: Scene, records: number, partition = 0): void =>
 const endAt = (scene: Scene, node: number, partition = 0): number =>
   scene.partition(node, TOPIC, partition)?.logEndOffset ?? 0
 
-/** The node that gets the new replica. */
+/** Starts a throttled reassignment, and returns the node that gets the new replica. */
 const move = (scene: Scene, records: number, rate: number): number => {
   const { leader, other } = makeTopic(scene, 1)
   write(scene, records)
   throttle(scene, rate)
-  scene.ask("the move", (kafka) => reassign(kafka, TOPIC, [0], [leader, other]))
+  scene.ask("the reassignment", (kafka) => reassign(kafka, TOPIC, [0], [leader, other]))
   return other
 }
 
@@ -54,7 +54,7 @@ const paced = (scene: Scene): void => {
   const since = scene.kernel.nowMs()
   scene.until("all is copied", () => endAt(scene, node) === RECORDS)
   const tookMs = scene.kernel.nowMs() - since
-  // The last piece of up to 1 MiB is paid for afterwards.
+  // The last chunk, of up to 1 MiB, is charged to the throttle afterward.
   scene.must(`5 MB at 1 MB/s take 3.5 to 5.5 s, not ${tookMs.toFixed(0)} ms`, tookMs > 3_500 && tookMs < 5_500)
 }
 
@@ -66,11 +66,11 @@ const shared = (scene: Scene): void => {
   throttle(scene, 0, INTAKE_RATE)
   for (const [partition, leader] of leaders.entries()) {
     write(scene, RECORDS / 2, partition)
-    scene.ask("the move", (kafka) => reassign(kafka, TOPIC, [partition], [leader, node]))
+    scene.ask("the reassignment", (kafka) => reassign(kafka, TOPIC, [partition], [leader, node]))
   }
   const copied = () => endAt(scene, node, 0) + endAt(scene, node, 1)
   scene.pass(200)
-  scene.must("the rate of all nodes holds for one without its own", copied() === 0)
+  scene.must("the cluster-wide rate applies to a node without its own", copied() === 0)
   throttle(scene, 1_000_000, INTAKE_RATE, String(node))
   const since = scene.kernel.nowMs()
   scene.until("all is copied", () => copied() === RECORDS)
@@ -95,7 +95,7 @@ const counted = (scene: Scene): void => {
   scene.until("it catches up", () => endAt(scene, other) === 2)
 }
 
-/** A node starts from a snapshot of the metadata that has no word of its replica. */
+/** A node starts from a metadata snapshot that does not mention its replica. */
 const remains = (scene: Scene): void => {
   const { leader, other } = makeTopic(scene, 3)
   write(scene, 12)
@@ -105,9 +105,9 @@ const remains = (scene: Scene): void => {
   scene.pass(1_000)
   node.crash("killed")
   const third = scene.othersThan(other).find((one) => one !== leader)!
-  scene.ask("the move", (kafka) => reassign(kafka, TOPIC, [0], [leader, third]))
+  scene.ask("the reassignment", (kafka) => reassign(kafka, TOPIC, [0], [leader, third]))
   const store = Context.get(scene.cluster.node(leader).services!, MetadataStore)
-  scene.until("it is moved", () => store.image().topic(TOPIC)!.partitions[0]!.replicas.length === 2)
+  scene.until("it is reassigned", () => store.image().topic(TOPIC)!.partitions[0]!.replicas.length === 2)
   // As after a crash that kept the node's own snapshot, and neither the note nor the directory's new name.
   const image = store.image()
   const { term, configuration } = Context.get(scene.cluster.node(leader).services!, MetadataLog).quorum()
@@ -115,11 +115,14 @@ const remains = (scene: Scene): void => {
   const snapshot = { endOffset: image.offset, term, configuration, payload: encodeSnapshot(image) }
   Effect.runSync(SnapshotFile.make(node.disk.service, "/data/metadata").save(snapshot))
   node.start()
-  scene.until("it serves", () => scene.cluster.serves)
+  scene.until("it is ready", () => scene.cluster.serves)
   scene.must("its files are gone", !node.disk.service.exists(directory))
 }
 
-/** A late frame is written behind the entries that remove the replica and add it again, before a slow disk lets those be applied. */
+/**
+ * A late append request is written after the entries that remove the replica and add it again, but before the slow disk
+ * lets them be applied.
+ */
 const returned = (scene: Scene): void => {
   const { cluster, controller } = scene
   const [leader, late] = scene.othersThan(controller) as [number, number]
@@ -138,14 +141,14 @@ const returned = (scene: Scene): void => {
   const { synced } = disk
   // Two blocks are in flight then, and all that follows shares the third.
   for (const name of ["a", "b"]) scene.ask(name, (kafka) => createTopic(kafka, { name, assignments: [[controller]] }))
-  scene.ask("the move", (kafka) => reassign(kafka, TOPIC, [0], stay))
-  scene.until("it is moved", () => placed().target.length === 0)
-  scene.ask("the move back", (kafka) => reassign(kafka, TOPIC, [0], [...stay, late]))
+  scene.ask("the reassignment", (kafka) => reassign(kafka, TOPIC, [0], stay))
+  scene.until("it is reassigned", () => placed().target.length === 0)
+  scene.ask("the reassignment back", (kafka) => reassign(kafka, TOPIC, [0], [...stay, late]))
   scene.until("the entries are on their way to the disk", () => disk.synced > synced)
   scene.pass(20)
   scene.part(leader, [late], false)
-  scene.until("the former life takes the frame", () => former.logEndOffset === 2)
-  scene.until("the next life begins", () => ![former, undefined].includes(scene.partition(late, TOPIC)))
+  scene.until("the old incarnation accepts the append", () => former.logEndOffset === 2)
+  scene.until("the next incarnation starts", () => ![former, undefined].includes(scene.partition(late, TOPIC)))
   disk.slowDown(1)
   scene.until("it counts again", () => placed().isr.length === 3)
   const { errors } = cluster.node(late)
@@ -153,13 +156,13 @@ const returned = (scene: Scene): void => {
 }
 
 export const MOVE_SCENES: ReadonlyArray<Play> = [
-  { name: "a move keeps to its throttle", nodes: 3, play: paced },
-  { name: "moves from two nodes share the throttle of the one that receives", nodes: 3, play: shared },
-  { name: "a move goes on when its throttle is lifted", nodes: 3, play: lifted },
+  { name: "a reassignment obeys its throttle", nodes: 3, play: paced },
+  { name: "reassignments from two nodes share the receiver's throttle", nodes: 3, play: shared },
+  { name: "a reassignment continues when its throttle is lifted", nodes: 3, play: lifted },
   { name: "a replica that counts is not throttled", nodes: 3, play: counted },
   { name: "a start removes what is left of a replica that has moved away", nodes: 3, play: remains },
   {
-    name: "a replica that is added again hears nothing of the writes of its former life",
+    name: "a replica that is added again is not notified of its old incarnation's writes",
     nodes: 3,
     sets: ["fsyncJitterMs=0"],
     play: returned

@@ -1,4 +1,4 @@
-/** Nodes that fail and start again, and appends that wait. */
+/** Scenarios for nodes that fail and restart, and for appends that wait. */
 import { createTopic, deleteTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
@@ -10,17 +10,17 @@ const failedStart = ({ cluster, until, must }: Scene): void => {
   const { synced } = cluster.disk(1)
   cluster.node(1).start()
   until("it writes what the others know", () => cluster.disk(1).synced > synced)
-  must("it does not serve before", !cluster.serves)
+  must("it is not ready before that", !cluster.serves)
   cluster.disk(1).trouble = "broken"
-  until("node 1 ends by itself", () => cluster.node(1).lives === 3)
+  until("node 1 exits", () => cluster.node(1).lives === 3)
   cluster.disk(1).trouble = undefined
-  until("all serve again", () => cluster.serves)
+  until("all nodes are ready again", () => cluster.serves)
 }
 
 const LARGE = new Uint8Array(60_000)
 
 const noRoom = (scene: Scene): void => {
-  const answered = scene.ask("more than the log has room for at once", (kafka) =>
+  const answered = scene.ask("more than fits into the WAL at once", (kafka) =>
     Effect.gen(function* () {
       yield* createTopic(kafka, { name: "t", partitions: 8, replicationFactor: 1 })
       const producer = yield* makeProducer(kafka, { idempotent: true })
@@ -28,7 +28,7 @@ const noRoom = (scene: Scene): void => {
       return (yield* Effect.all(sends, { concurrency: "unbounded" })).length
     })
   )
-  scene.must("all are answered", answered === 16)
+  scene.must("all are acknowledged", answered === 16)
 }
 
 const deleted = (scene: Scene): void => {
@@ -65,11 +65,11 @@ const stops = (scene: Scene): void => {
 
 export const NODE_SCENES: ReadonlyArray<Play> = [
   {
-    name: "a node whose disk fails while it starts ends, and whoever watches over it starts it again",
+    name: "a node whose disk fails during startup exits and is restarted",
     nodes: 3,
     play: failedStart
   },
-  { name: "an append that waits for its turn is answered", nodes: 1, play: noRoom },
-  { name: "the directory of a deleted topic goes", nodes: 1, play: deleted },
-  { name: "a node that stops hands over first", nodes: 3, play: stops }
+  { name: "an append that waits for space is acknowledged", nodes: 1, play: noRoom },
+  { name: "the directory of a deleted topic is removed", nodes: 1, play: deleted },
+  { name: "a stopping node transfers leadership first", nodes: 3, play: stops }
 ]

@@ -19,7 +19,7 @@ const TOPIC = "t"
 const GROUP = "g"
 const OTHERS = [2, 3]
 
-/** A command on the disk of a node that is down. */
+/** Runs a command on the disk of a node that is down. */
 const onDisk = <A, E>(scene: Scene, disk: SimulatedDisk, command: Effect.Effect<A, E, Disk>): Exit.Exit<A, E> => {
   const client = scene.cluster.makeClient()
   disk.later = (_, done) => void scene.kernel.after(0.1, "disk", () => client.process.receive(done))
@@ -62,7 +62,7 @@ const majorityLost = (scene: Scene): Writer => {
 const startAlone = (scene: Scene): void => {
   const node = scene.cluster.node(1)
   node.start()
-  scene.until("the survivor serves", () => node.services !== undefined)
+  scene.until("the survivor is ready", () => node.services !== undefined)
   scene.leaderOf(TOPIC)
 }
 

@@ -1,4 +1,4 @@
-/** Nodes that an operator removes, and commands that were decided before that and are applied in the middle of it. */
+/** Scenarios for node removal, with commands that were decided before the removal and are applied during it. */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { standingCommand, standingOf } from "@chronik-effect/core/metadata/Standing.ts"
@@ -18,7 +18,7 @@ const votersAt = ({ cluster }: Scene, node: number): ReadonlyArray<number> =>
     .quorum()
     .configuration.voters.map((voter) => voter.node)
 
-/** As it comes from a node that decided it a while ago. */
+/** Proposes a command as if a node had decided it a while ago. */
 const proposeLate = ({ cluster }: Scene, at: number, command: Command): void => {
   const { process, services } = cluster.node(at)
   process!.call(() => void cluster.network.run(process!, Context.get(services!, MetadataStore).propose(command)))
@@ -31,7 +31,7 @@ const restartsWithReplica = (scene: Scene): void => {
   const topic = { name: "t", topicId: TOPIC_ID, internal: false, partitions, configs: [] }
   cluster.leaving = node
   scene.until("the controller knows it", () => imageAt(scene, controller).brokers.has(node))
-  // In one turn: the topic is admitted before the other command is applied.
+  // Both are proposed in one tick, so the topic is admitted before the other command is applied.
   proposeLate(scene, controller, standingCommand(node, "gone"))
   proposeLate(scene, controller, { _tag: "CreateTopic", ...topic })
   scene.until("it holds the topic", () => scene.partition(node, "t") !== undefined)
@@ -40,7 +40,7 @@ const restartsWithReplica = (scene: Scene): void => {
   scene.pass(1_000)
   cluster.node(node).start()
   scene.leaderOf("t", 0, node)
-  scene.until("it ends", () => cluster.node(node).retired)
+  scene.until("it exits", () => cluster.node(node).retired)
 }
 
 const removedTwice = (scene: Scene): void => {
@@ -48,10 +48,10 @@ const removedTwice = (scene: Scene): void => {
   const node = scene.othersThan(controller)[0]!
   cluster.node(node).crash("killed")
   scene.ask("the removal", (kafka) => setStanding(kafka, node, "leaving"))
-  scene.until("it is forgotten", () => !imageAt(scene, controller).brokers.has(node))
+  scene.until("it is unregistered", () => !imageAt(scene, controller).brokers.has(node))
   scene.must("it still votes", votersAt(scene, controller).includes(node))
   proposeLate(scene, controller, standingCommand(node, "leaving"))
-  scene.until("it votes no more", () => !votersAt(scene, controller).includes(node))
+  scene.until("it no longer votes", () => !votersAt(scene, controller).includes(node))
 }
 
 const cannotNote = (scene: Scene): void => {
@@ -59,19 +59,19 @@ const cannotNote = (scene: Scene): void => {
   const node = scene.othersThan(controller)[0]!
   cluster.leaving = node
   scene.ask("the removal", (kafka) => setStanding(kafka, node, "leaving"))
-  scene.until("it votes no more", () => !votersAt(scene, controller).includes(node))
+  scene.until("it no longer votes", () => !votersAt(scene, controller).includes(node))
   scene.pass(50)
   cluster.disk(node).trouble = "full"
-  scene.until("it ends", () => cluster.node(node).retired)
-  scene.must("its disk has refused the note", cluster.disk(node).refused > 0)
+  scene.until("it exits", () => cluster.node(node).retired)
+  scene.must("writing the removal to its disk has failed", cluster.disk(node).refused > 0)
 }
 
 export const REMOVAL_SCENES: ReadonlyArray<Play> = [
   {
-    name: "a node that got a replica as it left hands it on, also after a restart",
+    name: "a node that received a replica while leaving passes it on, even after a restart",
     nodes: 3,
     play: restartsWithReplica
   },
-  { name: "a dead node that is removed twice votes no more", nodes: 3, play: removedTwice },
-  { name: "a node that is removed ends, also when its disk cannot note that", nodes: 3, play: cannotNote }
+  { name: "a dead node that is removed twice no longer votes", nodes: 3, play: removedTwice },
+  { name: "a removed node exits even if its disk cannot record the removal", nodes: 3, play: cannotNote }
 ]

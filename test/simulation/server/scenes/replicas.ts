@@ -1,4 +1,4 @@
-/** Logs of replicas, where leaders come and go, and those who read them. */
+/** Scenarios for replica logs and their consumers while leaders change. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
@@ -51,7 +51,7 @@ const deposed = (scene: Scene): void => {
   )
   scene.pass(LATER_MS / 2)
   scene.part(old, others)
-  scene.must("the old leader takes it", scene.ended("a record for one", written)._tag === "Success")
+  scene.must("the old leader accepts it", scene.ended("a record with acks=1", written)._tag === "Success")
   scene.leaderOf(TOPIC, 0, old)
   write(scene, "of the next")
   scene.part(old, others, false)
@@ -75,10 +75,10 @@ const waits = (scene: Scene): void => {
   const since = scene.kernel.nowMs()
   scene.ended("the fetch", read)
   const tookMs = scene.kernel.nowMs() - since
-  scene.must(`the reader hears of it at once, not after ${tookMs.toFixed(0)} ms`, tookMs < LATER_MS)
+  scene.must(`the consumer receives it immediately, not after ${tookMs.toFixed(0)} ms`, tookMs < LATER_MS)
 }
 
-/** Asks that node with acks=all; ends with the error code. */
+/** Produces to that node with acks=all. The result is the error code. */
 const askAll = (scene: Scene, node: number, topicId: string) =>
   scene.start(
     scene.connection(node).pipe(
@@ -139,7 +139,7 @@ const farBehind = (scene: Scene): void => {
     const hosted = away.services && Context.get(away.services, Partitions).replication!.hosting.get(topicId, 0)
     if (hosted === undefined) return false
     const { offset } = hosted.replica.durablePosition
-    scene.must("what it takes for durable is written", offset <= hosted.shell.partition.store.logEndOffset)
+    scene.must("everything that it considers durable is written", offset <= hosted.shell.partition.store.logEndOffset)
     return offset === BATCHES * BATCH_RECORDS
   })
   scene.must(`it was sent nothing damaged: ${away.errors}`, away.errors.length === 0)
@@ -161,28 +161,31 @@ const unreadable = (scene: Scene): void => {
   const { refuse } = disk
   disk.refuse = (operation, path) => (operation === "read" ? "ENOMEM" : refuse(operation, path))
   away.start()
-  scene.until("the leader says so", () => leader.errors.some((line) => READ_FAILURE.test(line)))
+  scene.until("the leader logs the failure", () => leader.errors.some((line) => READ_FAILURE.test(line)))
   write(scene, "the others go on")
   scene.pass(3_000)
   const lines = leader.errors.filter((line) => READ_FAILURE.test(line))
-  scene.must(`it says so once, without a stack trace: ${lines}`, lines.length === 1 && !lines[0]!.includes("\n"))
+  scene.must(
+    `it logs the failure once, without a stack trace: ${lines}`,
+    lines.length === 1 && !lines[0]!.includes("\n")
+  )
   disk.refuse = refuse
   scene.until("the follower gets it later", () => scene.partition(away.node, TOPIC)?.logEndOffset === large + 1)
 }
 
 export const REPLICA_SCENES: ReadonlyArray<Play> = [
-  { name: "what only a deposed leader has gives way to what the next one wrote", nodes: 3, play: deposed },
-  { name: "a reader that waits is told at once of what is committed", nodes: 3, play: waits },
-  { name: "a produce that waits at a deposed leader is refused", nodes: 3, play: outlived },
-  { name: "a file that cannot be read for a follower ends no leader", nodes: 3, play: unreadable },
+  { name: "records that only a deposed leader has are replaced by the next leader's", nodes: 3, play: deposed },
+  { name: "a delayed fetch completes as soon as records are committed", nodes: 3, play: waits },
+  { name: "a produce request waiting at a deposed leader is rejected", nodes: 3, play: outlived },
+  { name: "a file that cannot be read for a follower does not stop the leader", nodes: 3, play: unreadable },
   {
-    name: "min.insync.replicas of all brokers holds for the topics that are there",
+    name: "a cluster-wide min.insync.replicas applies to existing topics",
     nodes: 3,
     sets: ["fsyncJitterMs=0"],
     play: stricter
   },
   {
-    name: "a follower that lacks more than its log has room for gets it whole and in order",
+    name: "a follower that lacks more than fits into its WAL receives everything in order",
     nodes: 3,
     sets: ["fsyncJitterMs=0"],
     play: farBehind

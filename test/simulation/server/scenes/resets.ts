@@ -33,7 +33,7 @@ const begin = (scene: Scene) => {
   // The other nodes have held the partition before, so the reset must not be confused with their removal.
   const assignments = [scene.othersThan(lost.node), scene.othersThan(lost.node)]
   scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, assignments }))
-  scene.ask("the move", (kafka) => reassign(kafka, TOPIC, [0], [lost.node]))
+  scene.ask("the reassignment", (kafka) => reassign(kafka, TOPIC, [0], [lost.node]))
   scene.until("the partition has moved", () => String(placed().replicas) === String(lost.node))
   write(scene, 0, 5)
   write(scene, 1, 3)
@@ -49,7 +49,7 @@ const newDisk = (scene: Scene): void => {
   const { lost, placed } = begin(scene)
   lost.wipe()
   lost.start()
-  scene.until("all serve", () => scene.cluster.serves)
+  scene.until("all nodes are ready", () => scene.cluster.serves)
   const before = placed().leaderEpoch
   scene.must("the plan says what is lost", reset(scene, false).message.includes("All records are lost"))
   scene.must("the plan changes nothing", placed().leader === -1)

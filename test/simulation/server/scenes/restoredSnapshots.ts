@@ -33,7 +33,7 @@ const savedIn = ({ cluster }: Scene, node: number, folder: string) => {
 }
 
 const atRest = (scene: Scene): void =>
-  scene.until("all are at rest", () => scene.cluster.serves && restless(scene.cluster.nodes) === undefined)
+  scene.until("the cluster converges", () => scene.cluster.serves && restless(scene.cluster.nodes) === undefined)
 
 /** `leader` leads the topic and the metadata log. The snapshot of `restored` has the first record. */
 const begun = (scene: Scene) => {
@@ -59,7 +59,7 @@ const healed = (scene: Scene): void => {
   atRest(scene)
   scene.must("it has both records", scene.partition(restored, TOPIC)?.highWatermark === 2)
   scene.must(
-    "it says that its metadata went back",
+    "it reports that its metadata went back in time",
     node.suspicions.some((line) => line.includes("metadata log"))
   )
   scene.until("no problem is left", () => problemsOf(scene, restored).length === 0)
@@ -74,11 +74,13 @@ const lost = (scene: Scene, meanwhile: () => void) => {
   meanwhile()
   scene.pass(50)
   for (const node of [leader, restored]) cluster.node(node).crash("lost")
-  // Its machine refuses connections, so that clients do not wait for it.
+  // The leader's host refuses connections, so that clients do not wait for it.
   cluster.network.powered(leader)
   cluster.node(restored).restore(snapshot)
   for (const node of [restored, behind]) cluster.node(node).start()
-  scene.until("two serve", () => [restored, behind].every((node) => cluster.node(node).services !== undefined))
+  scene.until("two nodes are ready", () =>
+    [restored, behind].every((node) => cluster.node(node).services !== undefined)
+  )
   write(scene, "after")
   return cluster.node(leader)
 }
@@ -87,7 +89,7 @@ const conflict = (scene: Scene): void => {
   const node = lost(scene, () => write(scene, "late"))
   node.start()
   atRest(scene)
-  for (const when of ["at once", "after a power cut"]) {
+  for (const when of ["at once", "after a power failure"]) {
     const saved = savedIn(scene, node.node, "conflicts")
     scene.must(`the lost record is saved ${when}`, saved.length === 1 && /^(?!.*early).*late/s.test(saved[0]!.text))
     scene.must(`the conflict is reported ${when}`, String(problemsOf(scene, node.node)) === "records-conflict")
@@ -137,7 +139,7 @@ const forked = (scene: Scene): void => {
   })
   node.start()
   const { unexplained } = scene.cluster
-  scene.until("it ends at each start", () => unexplained.length === 2)
+  scene.until("it exits at each start", () => unexplained.length === 2)
   scene.must(
     `it says why, not ${unexplained}`,
     unexplained.every((reason) => reason.includes("The cluster has lost metadata"))
@@ -151,7 +153,7 @@ const forked = (scene: Scene): void => {
 }
 
 export const RESTORED_SNAPSHOT_SCENES: ReadonlyArray<Play> = [
-  { name: "a node that is restored from a snapshot is uncounted and filled again", nodes: 3, play: healed },
+  { name: "a node that is restored from a snapshot stops counting and is rebuilt", nodes: 3, play: healed },
   { name: "committed records that a later leader lacks are saved and reported", nodes: 3, play: conflict },
   { name: "committed records are not truncated while they cannot be saved", nodes: 3, play: unsaved },
   {
@@ -159,5 +161,5 @@ export const RESTORED_SNAPSHOT_SCENES: ReadonlyArray<Play> = [
     nodes: 3,
     play: uncommitted
   },
-  { name: "a node whose topic the cluster has forgotten ends and keeps it", nodes: 3, play: forked }
+  { name: "a node whose topic the cluster has lost exits and keeps the topic", nodes: 3, play: forked }
 ]

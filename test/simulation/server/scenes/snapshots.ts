@@ -1,4 +1,7 @@
-/** Snapshots of the metadata: a leader's that the disk refuses, and the own ones that let the write-ahead log go on. */
+/**
+ * Scenarios for metadata snapshots: a leader's snapshot that the disk rejects, and a node's own snapshots, which let
+ * the write-ahead log recycle segments.
+ */
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
@@ -17,7 +20,7 @@ const saveSnapshot = (scene: Scene, node: ServerNode): void => {
   scene.pass(100)
 }
 
-/** The others make a change that they can tell by a snapshot only. */
+/** Has the other nodes make a change that they can pass on only as a snapshot. */
 const goOnWithout = (scene: Scene, away: ServerNode): void => {
   scene.pass(1_000)
   scene.ask("a topic", (kafka) => createTopic(kafka, { name: "t", partitions: 1, replicationFactor: 2 }))
@@ -26,7 +29,7 @@ const goOnWithout = (scene: Scene, away: ServerNode): void => {
     saveSnapshot(scene, node)
     node.crash("killed")
     node.start()
-    scene.until("it serves again", () => node.services !== undefined)
+    scene.until("it is ready again", () => node.services !== undefined)
   }
 }
 
@@ -39,11 +42,14 @@ const refusing = (scene: Scene, code: string) => {
   let refusals = 0
   away.disk.refuse = (operation, path) =>
     operation === "write" && path.includes(".snapshot") && ++refusals <= 2 ? code : undefined
-  scene.until("the snapshot is refused", () => refusals > 0)
+  scene.until("writing the snapshot fails", () => refusals > 0)
   return { away, lives }
 }
 
-/** A controller that is cut off writes entries on both sides of a segment's end. The next one has fewer in their place. */
+/**
+ * An isolated controller writes entries on both sides of a segment boundary. The next controller replaces them with
+ * fewer entries.
+ */
 const deposed = (scene: Scene) => {
   const { cluster, controller } = scene
   const node = cluster.node(controller)
@@ -54,7 +60,7 @@ const deposed = (scene: Scene) => {
     for (let i = 0; i < count; i++) run(scene, node, proposal)
     scene.pass(20)
   }
-  scene.ask("so many records that the log has a segment to go on in", (kafka) =>
+  scene.ask("enough records for the WAL to have a next segment", (kafka) =>
     Effect.gen(function* () {
       yield* createTopic(kafka, { name: "t", partitions: 1, replicationFactor: 3 })
       const producer = yield* makeProducer(kafka, { idempotent: true })
@@ -71,11 +77,12 @@ const deposed = (scene: Scene) => {
   for (let i = 0; i < 10 && !isSealed(); i++) propose(1)
   scene.must("the segment ends", isSealed())
   scene.pass(2_000)
-  // The leader after the next one has to look for where the logs agree: its term is durable here before its entries are written.
+  // A third leader has to search for the point where the logs agree, so its term is durable on this node before its
+  // entries are written.
   const next = cluster.node(scene.controller)
   next.crash("killed")
   next.start()
-  scene.until("the others serve", () => cluster.serves)
+  scene.until("the others are ready", () => cluster.serves)
   scene.part(controller, scene.othersThan(controller), false)
   return { node, wal, store, sequence }
 }
@@ -88,7 +95,7 @@ const replaced = (scene: Scene): void => {
   scene.until("it starts again", () => scene.cluster.serves)
 }
 
-/** Else a power cut brings back the old entries, without the first of them. */
+/** Otherwise a power failure would bring back the old entries, without the first one. */
 const replacedInMemory = (scene: Scene): void => {
   const { node, wal, store, sequence } = deposed(scene)
   const log = Context.get(node.services!, MetadataLog)
@@ -104,12 +111,12 @@ const replacedInMemory = (scene: Scene): void => {
     })
   )
   scene.pass(20)
-  scene.must("the segment stays while that is on no disk", !mayGo)
+  scene.must("the segment stays until the replacement is durable", !mayGo)
   scene.cluster.disk(node.node).slowDown(1)
-  scene.until("it may go", () => mayGo)
+  scene.until("it may be recycled", () => mayGo)
 }
 
-/** The leader's snapshot comes while one of the node's own is being saved, and before it begins another. */
+/** The leader's snapshot arrives while the node is saving its own, and before it starts another. */
 const overtaken = (scene: Scene): void => {
   const { cluster } = scene
   const away = cluster.node(scene.othersThan(scene.controller)[0]!)
@@ -118,7 +125,7 @@ const overtaken = (scene: Scene): void => {
   const others = scene.othersThan(away.node)
   scene.part(away.node, others)
   goOnWithout(scene, away)
-  // Only snapshots are held up: the leader sends its own when the node has written down the term.
+  // Only snapshots are delayed, because the leader sends its snapshot after the node has persisted the term.
   const { later } = away.disk
   const held: Array<() => void> = []
   away.disk.later = (operation, done) =>
@@ -140,25 +147,25 @@ const overtaken = (scene: Scene): void => {
   for (const goOn of held) goOn()
   scene.until("both end", () => ends.length === 2)
   scene.must(`both succeed: ${ends}`, !ends.includes("Failure"))
-  scene.until("all are at rest", () => restless(cluster.nodes) === undefined)
+  scene.until("the cluster converges", () => restless(cluster.nodes) === undefined)
 }
 
 export const SNAPSHOT_SCENES: ReadonlyArray<Play> = [
   {
-    name: "a node without room for the leader's snapshot waits for some",
+    name: "a node without space for the leader's snapshot waits for space",
     nodes: 3,
     play: (scene) => {
       const { away, lives } = refusing(scene, "ENOSPC")
-      scene.until("it serves", () => scene.cluster.serves)
+      scene.until("it is ready", () => scene.cluster.serves)
       scene.must("it is the same process", away.lives === lives)
     }
   },
   {
-    name: "a start ends when its disk fails under the leader's snapshot",
+    name: "a starting node exits if its disk fails while saving the leader's snapshot",
     nodes: 3,
     play: (scene) => {
       const { process } = refusing(scene, "EIO").away
-      scene.until("it ends", () => process?.alive !== true)
+      scene.until("it exits", () => process?.alive !== true)
     }
   },
   { name: "a segment does not wait for metadata that another leader has replaced", nodes: 3, play: replaced },

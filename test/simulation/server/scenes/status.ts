@@ -1,4 +1,4 @@
-/** What `cluster status` and a node's own responses say while the cluster is not whole. */
+/** Scenarios for what `cluster status` and a node's own responses report while the cluster is degraded. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
@@ -81,7 +81,7 @@ const lagging = (scene: Scene): void => {
   const { healthy, trouble } = health(scene)
   const found = trouble.find((one) => one.partition === partition)
   scene.must("the follower is still in the in-sync set", found?.inSync.includes(slow) === true)
-  scene.must("the status names it as behind", !healthy && found?.behind.join() === `${slow}`)
+  scene.must("the status reports it as lagging", !healthy && found?.behind.join() === `${slow}`)
   scene.must("the partition still accepts writes", found?.rejectsWrites === false)
 }
 
@@ -136,7 +136,7 @@ const replaced = (scene: Scene): void => {
   scene.cluster.node(lost).crash("killed")
   scene.cluster.node(lost).wipe()
   scene.cluster.node(lost).start()
-  scene.until("it serves", () => scene.cluster.serves)
+  scene.until("it is ready", () => scene.cluster.serves)
   untilHealthy(scene)
   const services = servicesOf(scene, scene.controller)
   const { directoryId } = Context.get(services, MetadataStore).image().brokers.get(lost)!
@@ -147,7 +147,7 @@ const replaced = (scene: Scene): void => {
   )
 }
 
-/** The last entry of the metadata log is the change of voters, which is no command. */
+/** The last entry of the metadata log is the voter change, which is not a command. */
 const lagsAfterVoterChange = (scene: Scene): void => {
   const [, leader, slow] = scene.othersThan(scene.controller) as [number, number, number]
   scene.ask("the topic", (kafka) => createTopic(kafka, { name: "t", assignments: [[leader, slow, scene.controller]] }))
@@ -166,7 +166,7 @@ export const STATUS_SCENES: ReadonlyArray<Play> = [
     sets: PATIENT,
     play: lagging
   },
-  { name: "the status tells a partition that rejects writes", nodes: 3, sets: PATIENT, play: rejecting },
+  { name: "the status reports a partition that rejects writes", nodes: 3, sets: PATIENT, play: rejecting },
   { name: "a node without a controller sends clients to the others", nodes: 3, sets: PATIENT, play: cutOff },
   { name: "the status is healthy only once a replaced disk votes", nodes: 3, sets: PATIENT, play: replaced },
   { name: "an in-sync set changes right after a change of voters", nodes: 5, play: lagsAfterVoterChange }

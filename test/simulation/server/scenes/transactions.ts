@@ -1,4 +1,4 @@
-/** Transactions, where coordinators die, markers are late and others write under the same name. */
+/** Scenarios for transactions, with coordinator failures, late markers and producers that share a transactional id. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_WriteTxnMarkers.ts"
@@ -27,7 +27,7 @@ const makeTopic = (scene: Scene, partitions: number, configs: ReadonlyArray<read
   )
 }
 
-/** All that a reader of committed records gets from the beginning, as one text. */
+/** Returns everything that a read_committed consumer gets from the start, as one string. */
 const committedIn = (scene: Scene, partition = 0): string =>
   scene.ask(`what is committed in ${partition}`, (kafka) =>
     Effect.gen(function* () {
@@ -41,7 +41,7 @@ const committedIn = (scene: Scene, partition = 0): string =>
     })
   )
 
-/** The code by which a call is refused; NONE: it is not. */
+/** Returns the error code of a call, or NONE if it succeeds. */
 const codeOf = (
   scene: Scene,
   what: string,
@@ -63,10 +63,7 @@ const unannounced = (scene: Scene): void => {
   const writer = new Writer("a", 1)
   scene.ask("a producer", (kafka) => writer.initialize(kafka))
   const code = codeOf(scene, "a batch", (kafka) => writer.write(kafka, TOPIC, record("lost")))
-  scene.must(
-    `a batch outside of a transaction is refused, not answered ${code}`,
-    code === ErrorCode.TRANSACTION_ABORTABLE
-  )
+  scene.must(`a batch outside a transaction is rejected, got code ${code}`, code === ErrorCode.TRANSACTION_ABORTABLE)
   scene.ask("a transaction", (kafka) =>
     Effect.andThen(writer.send(kafka, TOPIC, record("one")), writer.end(kafka, true))
   )
@@ -87,7 +84,7 @@ const open = (scene: Scene): void => {
   )
   scene.pass(500)
   reads(scene, "")
-  scene.ask("the end of the first", (kafka) => first.end(kafka, false))
+  scene.ask("ending the first", (kafka) => first.end(kafka, false))
   scene.pass(500)
   reads(scene, "second")
 }
@@ -102,13 +99,13 @@ const fenced = (scene: Scene): void => {
     Effect.andThen(after.initialize(kafka), after.send(kafka, TOPIC, record("new")))
   )
   const code = codeOf(scene, "a late batch", (kafka) => before.write(kafka, TOPIC, record("late")))
-  scene.must(`the one before is refused, not answered ${code}`, code === ErrorCode.INVALID_PRODUCER_EPOCH)
+  scene.must(`the old producer is rejected, got code ${code}`, code === ErrorCode.INVALID_PRODUCER_EPOCH)
   scene.ask("the end", (kafka) => after.end(kafka, true))
   scene.pass(500)
   reads(scene, "new")
 }
 
-/** The partition of the coordinator's topic that knows the only transactional id. */
+/** Returns the partition of the transaction state topic that holds the only transactional id. */
 const coordinatedBy = (scene: Scene): number =>
   [0, 1].findIndex((partition) =>
     scene.cluster.nodes.some(({ node }) => (scene.partition(node, STATE, partition)?.logEndOffset ?? 0) > 0)
@@ -116,7 +113,7 @@ const coordinatedBy = (scene: Scene): number =>
 
 const coordinatorOf = (scene: Scene): number => scene.leaderOf(STATE, coordinatedBy(scene))
 
-/** A transaction in all partitions, with one of them led by a node that the coordinator does not reach when it is committed. */
+/** Commits a transaction across all partitions while the coordinator cannot reach the leader of one of them. */
 const halfMarked = (scene: Scene, timeoutMs?: number): { readonly coordinator: number; readonly far: number } => {
   makeTopic(scene, 3)
   const writer = new Writer("a", 2)
@@ -129,7 +126,7 @@ const halfMarked = (scene: Scene, timeoutMs?: number): { readonly coordinator: n
   const coordinator = coordinatorOf(scene)
   const leaders = [0, 1, 2].map((partition) => scene.leaderOf(TOPIC, partition))
   const far = leaders.find((leader) => leader !== coordinator && leader !== scene.controller) ?? -1
-  scene.must("somebody else leads a partition", far > 0)
+  scene.must("another node leads a partition", far > 0)
   scene.part(coordinator, [far])
   scene.ask("its end", (kafka) => writer.end(kafka, true))
   return { coordinator, far }
@@ -137,7 +134,7 @@ const halfMarked = (scene: Scene, timeoutMs?: number): { readonly coordinator: n
 
 const inherited = (scene: Scene): void => {
   const { coordinator, far } = halfMarked(scene)
-  // With its machine: the kernel of a process that was killed would still send what it had written.
+  // Crash the host, because the kernel of a killed process would still send what it had written.
   scene.cluster.node(coordinator).crash("lost")
   scene.pass(50)
   scene.part(coordinator, [far], false)
@@ -154,8 +151,9 @@ const decided = (scene: Scene): void => {
 }
 
 /**
- * The coordinator has no way to the transaction's only partition, then none to the others. When it is back it begins anew with what is in its
- * log, and what it had begun before must be over: of producers of the first generation two transactions look alike.
+ * The coordinator first cannot reach the transaction's only partition, and then any other node. When it is back it
+ * reloads its log, and its earlier attempt must have been canceled, because two transactions look alike in transactions
+ * v1.
  */
 const begunTwice = (scene: Scene): void => {
   const writer = new Writer("a", 1)
@@ -176,15 +174,15 @@ const begunTwice = (scene: Scene): void => {
       Effect.andThen(Effect.sleep(2_000), writer.endAt(connection, true))
     )
   )
-  const refused = scene.ended("a question to the coordinator that is alone", asked)
+  const refused = scene.ended("a request to the isolated coordinator", asked)
   const isAlone = refused._tag === "Success" && refused.value.errorCode === ErrorCode.NOT_COORDINATOR
-  scene.must("it knows that it is", isAlone)
-  // What it began first tries again once a second.
+  scene.must("it knows that it is isolated", isAlone)
+  // The earlier attempt retries once per second.
   scene.pass(300)
   scene.cluster.node(far).start()
   scene.cluster.node(third).process!.resume()
   scene.ask("the next transaction", (kafka) => writer.send(kafka, TOPIC, record("two")))
-  scene.must("nobody else has coordinated meanwhile", epoch() === before)
+  scene.must("the coordinator has not changed meanwhile", epoch() === before)
   scene.pass(2_000)
   scene.ask("its end", (kafka) => writer.end(kafka, false))
   scene.pass(500)
@@ -205,7 +203,7 @@ const deposed = (scene: Scene): void => {
   const { producerId, producerEpoch } = writer
   const marker = { producerId, producerEpoch, transactionResult: false, coordinatorEpoch: -1, transactionVersion: 0 }
   const topics = [{ name: TOPIC, partitionIndexes: [0] }]
-  const code = scene.ask("a marker of long ago", (kafka) =>
+  const code = scene.ask("a stale marker", (kafka) =>
     kafka.atLeader(TOPIC, 0, (connection) =>
       Effect.map(
         connection.request(WriteTxnMarkersApi, { markers: [{ ...marker, topics }] }),
@@ -213,7 +211,7 @@ const deposed = (scene: Scene): void => {
       )
     )
   )
-  scene.must(`it is refused, not answered ${code}`, code === ErrorCode.TRANSACTION_COORDINATOR_FENCED)
+  scene.must(`it is rejected, got code ${code}`, code === ErrorCode.TRANSACTION_COORDINATOR_FENCED)
   scene.ask("the end", (kafka) => writer.end(kafka, true))
   scene.pass(500)
   reads(scene, "one two")
@@ -331,7 +329,10 @@ const compacted = (scene: Scene): void => {
 
 const OFFSETS = "__consumer_offsets"
 
-/** The coordinator's own log is compacted: what an aborted transaction wrote under the same key must not take the place of what counts. */
+/**
+ * The coordinator's own log is compacted. An aborted transaction's record must not replace the committed record with
+ * the same key.
+ */
 const compactedOffsets = (scene: Scene): void => {
   makeTopic(scene, 1)
   const writer = new Writer("a", 2)
@@ -349,7 +350,7 @@ const compactedOffsets = (scene: Scene): void => {
   )
   commit(7, false)
   scene.pass(2 * SEGMENT_MS)
-  // Of another group of the same partition, so that the segment before is complete.
+  // Commit for another group in the same partition, so that the previous segment is rolled.
   const again = new Writer("b", 2)
   scene.ask("another", (kafka) =>
     Effect.gen(function* () {
@@ -363,18 +364,18 @@ const compactedOffsets = (scene: Scene): void => {
   scene.must("there was a pass of compaction", Math.max(...cleaned) > 0)
   scene.cluster.node(1).crash("killed")
   scene.cluster.node(1).start()
-  scene.until("it serves again", () => scene.cluster.serves)
+  scene.until("it is ready again", () => scene.cluster.serves)
   const found = scene.ask("the committed offset", (kafka) => committedOffset(kafka, "g", TOPIC))
   scene.must(`${found} is committed, not 3`, found === 3)
 }
 
 export const TRANSACTION_SCENES: ReadonlyArray<Play> = [
-  { name: "a batch of a transaction that its coordinator does not know is refused", nodes: 3, play: unannounced },
+  { name: "a batch of a transaction that its coordinator does not know is rejected", nodes: 3, play: unannounced },
   { name: "readers of committed records stop at the first open transaction", nodes: 3, play: open },
-  { name: "a producer whose place was taken writes nothing more", nodes: 3, play: fenced },
-  { name: "a committed transaction is brought to its end by the next coordinator", nodes: 3, play: inherited },
-  { name: "a committed transaction stays so when its time is over", nodes: 3, play: decided },
-  { name: "a coordinator that begins anew ends each transaction once", nodes: 3, play: begunTwice },
+  { name: "a fenced producer writes nothing more", nodes: 3, play: fenced },
+  { name: "the next coordinator completes a committed transaction", nodes: 3, play: inherited },
+  { name: "a committed transaction stays committed after its timeout", nodes: 3, play: decided },
+  { name: "a coordinator that reloads ends each transaction once", nodes: 3, play: begunTwice },
   { name: "a marker of a former coordinator ends nothing", nodes: 3, play: deposed },
   {
     name: "a batch is not acknowledged as a duplicate of one from an ended transaction",
@@ -382,7 +383,7 @@ export const TRANSACTION_SCENES: ReadonlyArray<Play> = [
     play: reusedSequence
   },
   { name: "a request with two producer epochs is rejected", nodes: 1, play: mixedEpochs },
-  { name: "offsets count when their transaction is committed, and never when it is aborted", nodes: 3, play: offsets },
-  { name: "aborted records stay hidden where a log is compacted", nodes: 1, play: compacted },
-  { name: "offsets outlive the compaction of aborted ones", nodes: 1, play: compactedOffsets }
+  { name: "offsets take effect if their transaction commits, and never if it aborts", nodes: 3, play: offsets },
+  { name: "aborted records stay hidden in a compacted log", nodes: 1, play: compacted },
+  { name: "committed offsets survive the compaction of aborted ones", nodes: 1, play: compactedOffsets }
 ]

@@ -1,4 +1,4 @@
-/** A partition has lost the majority of its replicas, and an operator asks for a leader all the same. */
+/** A partition has lost the majority of its replicas, and an operator requests an unclean election. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
@@ -35,22 +35,25 @@ const onRequest = (scene: Scene): void => {
   scene.pass(200)
   cluster.node(behind).crash("killed")
   write(scene)
-  scene.must("none is needed while one leads", electAt(scene, other) === ErrorCode.ELECTION_NOT_NEEDED)
+  scene.must("no election is needed while there is a leader", electAt(scene, other) === ErrorCode.ELECTION_NOT_NEEDED)
   cluster.node(first).crash("killed")
   cluster.node(behind).start()
   cluster.node(second).crash("killed")
-  scene.until("nobody leads", () => placed().leader === -1 && cluster.node(behind).services !== undefined)
+  scene.until("there is no leader", () => placed().leader === -1 && cluster.node(behind).services !== undefined)
   scene.pass(10_000)
-  scene.must("nobody is elected unasked", placed().leader === -1)
-  scene.must("the election is made", electAt(scene, other) === ErrorCode.NONE)
-  scene.must("the one that lives leads when that is answered", placed().leader === behind && placed().unclean)
+  scene.must("no leader is elected without a request", placed().leader === -1)
+  scene.must("the election succeeds", electAt(scene, other) === ErrorCode.NONE)
+  scene.must("the surviving replica leads when the response arrives", placed().leader === behind && placed().unclean)
   cluster.node(first).start()
   write(scene)
   scene.pass(200)
   const ends = [first, behind].map((node) => scene.partition(node, TOPIC)!.logEndOffset)
-  scene.must(`what it lacked is gone from the one that comes back, not ${ends}`, String(ends) === "2,2")
+  scene.must(
+    `the returning replica drops the records that the new leader lacked, but the logs end at ${ends}`,
+    String(ends) === "2,2"
+  )
 }
 
 export const UNCLEAN_SCENES: ReadonlyArray<Play> = [
-  { name: "an unclean election is made when an operator asks for it", nodes: 5, play: onRequest }
+  { name: "an unclean election is held when an operator requests it", nodes: 5, play: onRequest }
 ]
