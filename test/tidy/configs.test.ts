@@ -17,7 +17,7 @@ const packages = resolve(import.meta.dirname, "../../packages")
 const DEFINITIONS =
   /config[\\/](?:Broker\w*Configs|BrokerConfigDefinitions|BrokerRules|TopicConfig|ConfigDefinition)\.ts$/
 const SETTINGS = /config[\\/]TopicSettings\.ts$/
-const SAYS_SO = "Kept for Kafka's tools; "
+const SAYS_SO = "Accepted for compatibility with Kafka's tools"
 
 const withoutComments = (text: string): string => text.replace(/^\s*(?:\/\*\*?|\*|\/\/).*$/gm, "")
 

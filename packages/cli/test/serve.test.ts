@@ -180,7 +180,7 @@ describe("chronik-effect", () => {
     await using broker = await serve("--ephemeral", "--advertised-addr", "127.0.0.1:1")
     const [, port] = broker.bootstrap.split(":")
     const result = await run(["topic", "create", "orders", "-b", `127.0.0.1:${port}`, "--timeout", "1"])
-    expect(result.stderr).toContain("tells clients to connect to 127.0.0.1:1")
+    expect(result.stderr).toContain("The cluster advertises 127.0.0.1:1")
     expect(result.stderr).toContain("--advertised-addr")
     expect(result.stderr).not.toContain("Is a broker running")
   })

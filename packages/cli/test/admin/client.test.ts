@@ -36,7 +36,9 @@ describe("with promises", () => {
     await admin.produce({ topic: "short", records: [{ value: "a" }, { value: "b" }, { value: "c" }] })
     expect(await admin.deleteRecords({ topic: "short", partition: 0, offset: 1 })).toEqual({ startOffset: 1 })
     expect(await admin.deleteRecords({ topic: "short", partition: 0 })).toEqual({ startOffset: 3 })
-    await expect(admin.forgetNode({ node: 1 })).rejects.toMatchObject({ message: expect.stringContaining("is alive") })
+    await expect(admin.forgetNode({ node: 1 })).rejects.toMatchObject({
+      message: expect.stringContaining("is up. Stop it first")
+    })
   })
 
   it("tells when a group shares its partitions anew", async () => {
@@ -72,7 +74,10 @@ describe("with promises", () => {
     await new Promise<void>((listening) => old.listen(0, "127.0.0.1", listening))
     const client = connectAdmin({ address: `127.0.0.1:${(old.address() as AddressInfo).port}` })
     await expect(client.fibers()).rejects.toMatchObject({ _tag: "Unsupported" })
-    await expect(client.fibers()).rejects.toMatchObject({ _tag: "Unreachable", message: /no admin port/ })
+    await expect(client.fibers()).rejects.toMatchObject({
+      _tag: "Unreachable",
+      message: expect.stringContaining("is not an admin port")
+    })
     old.close()
   })
 })

@@ -67,13 +67,13 @@ test("invalid input is rejected with a message", async () => {
   expect(await said("add", "alice", "create", "--group", "g")).toContain(
     "A group does not support create. It supports: read"
   )
-  expect(await said("add", ":x", "read", "--topic", "t")).toContain("':x' is no principal")
+  expect(await said("add", ":x", "read", "--topic", "t")).toContain("':x' is not a valid principal")
 })
 
 test("a broker without an authorizer says that it has none", async () => {
   await using open = await startBroker()
   const printed = await commandLine("acl", "list", "--bootstrap-server", open.bootstrap)
-  expect([printed.code, printed.stderr]).toEqual([1, expect.stringContaining("everybody may do everything")])
+  expect([printed.code, printed.stderr]).toEqual([1, expect.stringContaining("all operations are allowed")])
 })
 
 test("--user names the SASL user; --user-principal, or --user with a principal, names a resource", async () => {

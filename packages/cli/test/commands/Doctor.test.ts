@@ -22,7 +22,7 @@ describe("doctor", () => {
   it("reports that no broker is listening", async () => {
     const { code, stderr } = await commandLine("doctor", "127.0.0.1:1", "--timeout", "1")
     expect(code).toBe(1)
-    expect(stderr).toContain("nothing listens there")
+    expect(stderr).toContain("connection refused")
   })
 })
 

@@ -45,7 +45,7 @@ describe("group list and describe", () => {
     expect(listed).toEqual({ code: 0, stdout: "There are no groups.\n", stderr: "" })
     const unknown = await commandLine("group", "describe", "nobody", "--bootstrap-server", empty.bootstrap)
     expect(unknown.code).toBe(1)
-    expect(unknown.stderr).toContain("Group nobody: the broker answers GROUP_ID_NOT_FOUND (69)")
+    expect(unknown.stderr).toContain("Group nobody: the broker returned GROUP_ID_NOT_FOUND (69)")
   })
 
   it("show members, assignments, committed offsets and lag", async () => {

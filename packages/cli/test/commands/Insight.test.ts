@@ -30,7 +30,7 @@ describe("trace", () => {
   })
 
   it.each([
-    [["--api", "Teleport"], 1, 'There is no API "Teleport"'],
+    [["--api", "Teleport"], 1, 'Unknown API "Teleport"'],
     [["--last", "--slowest"], 2, "Use only one of"],
     [["--since", "soon"], 2, "--since"],
     [["--admin-key-file", "/nowhere"], 2, "Cannot read the admin token"]

@@ -159,7 +159,7 @@ describe("a topic with one partition being reassigned", () => {
       return { ...usual, topics: [{ name: "t", partitions: [{ ...LED, replicaNodes: [1, 2] }, LEADERLESS] }] }
     })
     const { code, stdout } = await cluster.run("cluster", "reassign", "t", "--replication-factor", "1")
-    expect(stdout).toContain("t-0  It is on its way to 2 replicas")
+    expect(stdout).toContain("t-0  It is being reassigned to 2 replicas")
     expect(code).toBe(1)
   })
 

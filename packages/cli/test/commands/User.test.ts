@@ -48,7 +48,10 @@ describe("user", () => {
     expect(unknown).toMatchObject({ code: 1, stderr: expect.stringContaining("If so, pass --user") })
     passwordFile("wrong", "guessed")
     const refused = await commandLine("topic", "list", ...as("admin", "wrong"))
-    expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("lets nobody in like this") })
+    expect(refused).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/Authentication with the broker \S+ failed/)
+    })
   })
 
   it("adds, lists and removes other users", async () => {

@@ -204,7 +204,7 @@ class PeerLinks {
     for (const { peer, isTunnel } of this.accepted) {
       if (isTunnel || peer?.node !== node || peer.directoryId === directoryId) continue
       return (
-        `Two nodes claim to be node ${node} (directories ${peer.directoryId} and ${directoryId}). Give each node ` +
+        `Two nodes have the id ${node} (directories ${peer.directoryId} and ${directoryId}). Give each node ` +
         "its own --node-id. If the node has a new disk, stop the process that uses the old disk first."
       )
     }

@@ -55,7 +55,7 @@ describe("the admin port", () => {
     ["/api/Status", { method: "POST", body: "{}" }, 415, "content-type"],
     ["/rpc", {}, 405, "POST"],
     ["/rpc", { method: "POST", body: "nonsense" }, 400, "one JSON message per line"],
-    ["/rpc", { method: "POST", body: "x".repeat(1024 * 1024 + 1) }, 413, "1048576 is the limit"]
+    ["/rpc", { method: "POST", body: "x".repeat(1024 * 1024 + 1) }, 413, "the limit is 1048576"]
   ])("refuses %s with a sentence (%#)", async (path, asked, status, sentence) => {
     const answer = await ask(node, path, asked)
     expect(answer).toMatchObject({ status, json: { message: expect.stringContaining(sentence) } })

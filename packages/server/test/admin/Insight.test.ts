@@ -113,7 +113,7 @@ describe("what goes on inside", () => {
 
   it("tells of fibers and metrics", async () => {
     expect(await done("Fibers", { search: "batch proposer" })).toMatchObject({
-      fibers: [{ name: "batch proposer", status: "waiting", waitsFor: "a durable block" }]
+      fibers: [{ name: "batch proposer", status: "waiting", waitsFor: "a group commit" }]
     })
     expect(await done("Metrics", { search: "request_duration" })).toMatchObject({
       metrics: [

@@ -67,7 +67,7 @@ describe("DescribeConfigs of a topic", () => {
           { name: "log.retention.hours", value: "2", source: 4 },
           { name: "log.retention.hours", value: "168", source: 5 }
         ])
-        expect(config!.documentation).toContain("How long records are kept")
+        expect(config!.documentation).toContain("How long records are retained")
         const bare = (yield* ask(handler, 4, of(2, "t", ["retention.ms"]))).results[0]!.configs[0]!
         expect([bare.synonyms, bare.documentation]).toEqual([[], null])
       })

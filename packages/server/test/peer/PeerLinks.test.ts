@@ -219,7 +219,7 @@ describe("peers", () => {
       two.reach([1, one])
       await two.until(() => two.connected.length === 1)
       one.peers.reach([{ node: 2, host: "127.0.0.1", port }])
-      await one.until(() => one.log.some((line) => line.includes("nothing listens there")))
+      await one.until(() => one.log.some((line) => line.includes("connection refused")))
       expect(one.gone).toEqual([])
       await two.stop()
       await one.until(() => one.gone.includes(2))
@@ -251,9 +251,9 @@ describe("peers", () => {
     const [one, two, twin] = [await TestNode.start(1), await TestNode.start(2), await TestNode.start(1)]
     await withNodes([one, two, twin], async () => {
       one.reach([3, two])
-      await one.until(() => one.log.some((line) => line.includes("looked for node 3 and found node 2")))
+      await one.until(() => one.log.some((line) => line.includes("tried to reach node 3 but reached node 2")))
       one.reach([1, twin])
-      await one.until(() => one.log.some((line) => line.includes("Two nodes call themselves node 1")))
+      await one.until(() => one.log.some((line) => line.includes("Two nodes have the id 1")))
     })
   })
 

@@ -167,7 +167,7 @@ describe("KafkaClient", () => {
 
   it("says in a sentence that nobody listens", async () => {
     const error = await run(1, (client) => Effect.flip(client.any))
-    expect(error).toMatchObject({ kind: "connect", message: "No connection to 127.0.0.1:1: nothing listens there." })
+    expect(error).toMatchObject({ kind: "connect", message: "Cannot connect to 127.0.0.1:1: connection refused." })
   })
 })
 

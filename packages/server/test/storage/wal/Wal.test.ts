@@ -560,7 +560,7 @@ describe("the next start", () => {
       const error = yield* Effect.flip(startNode(disk.service))
       expect(error._tag).toBe("WalCorrupt")
       expect(error.message).toContain("00000000000000000000.wal, byte 512")
-      expect(error.message).toContain("Block 2 cannot be read, but block 3, written later, says that it was on disk.")
+      expect(error.message).toContain("Block 2 cannot be read, but the later block 3 shows that it was on disk.")
       disk.damage(`${DIRECTORY}/${"0".repeat(20)}.wal`, 512 + 100, 4)
       const repaired = yield* startNode(disk.service)
       expect(recoveredOf(repaired)).toEqual(range(1, 5))
