@@ -1,7 +1,7 @@
 /**
- * The project's own sources, and what the checks need to know of each: its imports, what it mentions, its functions.
+ * Reads the project's sources and extracts what the checks need: imports, mentioned names and functions.
  *
- * Parsed with the bundler's parser (oxc), so that a comment or a string that looks like an import is none.
+ * Uses the bundler's parser (oxc), so a comment or string that looks like an import is not mistaken for one.
  */
 import { readdirSync, readFileSync } from "node:fs"
 import { join, posix } from "node:path"
@@ -12,7 +12,7 @@ export interface Import {
   readonly specifier: string
   /** `dynamic` is `import()`; its specifier is empty when it is not a literal. */
   readonly kind: "static" | "type" | "dynamic"
-  /** Imported names of a named import; `*` and `default` stand for those. */
+  /** The imported names. `*` and `default` stand for namespace and default imports. */
   readonly names: ReadonlyArray<string>
   readonly line: number
 }
@@ -24,7 +24,7 @@ export interface LongFunction {
 }
 
 export interface Source {
-  /** From the repository's root, with slashes. */
+  /** The path from the repository root, with forward slashes. */
   readonly path: string
   readonly lines: number
   readonly imports: ReadonlyArray<Import>
@@ -38,7 +38,7 @@ type Node = { readonly type: string; readonly start: number; readonly end: numbe
 const isNode = (value: unknown): value is Node =>
   typeof value === "object" && value !== null && typeof (value as { type?: unknown }).type === "string"
 
-/** Every node under `node`, with the node above it. */
+/** Walks every node under `node`, with its parent. */
 function* walk(node: Node, parent: Node | undefined): Generator<readonly [Node, Node | undefined]> {
   yield [node, parent]
   for (const value of Object.values(node)) {
@@ -56,7 +56,10 @@ const nameOf = (node: unknown): string => {
 
 const FUNCTIONS = new Set(["FunctionDeclaration", "FunctionExpression", "ArrowFunctionExpression"])
 
-/** What a function is called by its surroundings: a declaration, a variable, a property, a method, or the call it is given to. */
+/**
+ * Derives a function's name from its context: a declaration, variable, property, method, or the call that it is passed
+ * to.
+ */
 function functionName(node: Node, parent: Node | undefined): string {
   if (nameOf(node.id) !== "") return nameOf(node.id)
   if (parent === undefined) return "anonymous"
@@ -65,7 +68,7 @@ function functionName(node: Node, parent: Node | undefined): string {
   return nameOf(parent.key) || "anonymous"
 }
 
-/** `a.b` or `a`, where the leftmost is a plain name. */
+/** Returns `a.b` or `a`, if the leftmost part is an identifier. */
 function mentionOf(node: unknown): string {
   if (!isNode(node)) return ""
   if (node.type === "Identifier") return nameOf(node)
@@ -137,7 +140,7 @@ export const REPOSITORY = join(import.meta.dirname, "../..")
 
 const SKIPPED = new Set(["node_modules", "dist", ".git"])
 
-/** Paths of all TypeScript files under the given folders, from the repository's root. */
+/** Returns the paths of all TypeScript files under the given folders, from the repository root. */
 export function listFiles(...folders: ReadonlyArray<string>): ReadonlyArray<string> {
   const found: Array<string> = []
   const visit = (folder: string) => {

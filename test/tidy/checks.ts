@@ -1,5 +1,5 @@
 /**
- * The rules of the house that a machine can check, each a function from sources to sentences about what is wrong.
+ * The code conventions that can be checked automatically. Each check maps sources to messages that describe violations.
  */
 import { builtinModules } from "node:module"
 import { posix } from "node:path"
@@ -11,8 +11,8 @@ import {
   CONTRACT_EFFECT_MODULES,
   CONTRACT_FOLDERS,
   CORE_ROOT,
-  FLOOR_EXCEPTIONS,
-  FLOORS,
+  LAYER_EXCEPTIONS,
+  LAYERS,
   FUNCTION_LINES_MAX,
   LINES_MAX,
   LONG_FILES,
@@ -30,7 +30,7 @@ export type Problems = ReadonlyArray<string>
 const within = (path: string, folder: string): boolean => path === folder || path.startsWith(`${folder}/`)
 const where = (source: Source, line: number): string => `${source.path}:${line}`
 
-export const placeOf = (path: string): Place | undefined => FLOORS.find((place) => within(path, place.path))
+export const placeOf = (path: string): Place | undefined => LAYERS.find((place) => within(path, place.path))
 
 const PACKAGES: ReadonlyMap<string, string> = new Map([
   ["@chronik-effect/core/", `${CORE_ROOT}/`],
@@ -38,34 +38,34 @@ const PACKAGES: ReadonlyMap<string, string> = new Map([
   ["chronik-effect/", `${CLI_ROOT}/`]
 ])
 
-/** The file of this repository that a specifier means; undefined for other packages. */
+/** Returns the repository file that a specifier refers to, or undefined for other packages. */
 export function resolve(from: string, specifier: string): string | undefined {
   if (specifier.startsWith(".")) return posix.join(posix.dirname(from), specifier)
   for (const [prefix, root] of PACKAGES) if (specifier.startsWith(prefix)) return root + specifier.slice(prefix.length)
   return undefined
 }
 
-/** A folder imports itself, its own floor and lower floors. */
-export function floorProblems(sources: ReadonlyArray<Source>): Problems {
+/** A folder may import only from its own layer and lower layers. */
+export function layerProblems(sources: ReadonlyArray<Source>): Problems {
   const problems: Array<string> = []
   for (const source of sources) {
     const own = placeOf(source.path)
     if (own === undefined) {
-      problems.push(`${source.path} has no floor: put its folder into test/tidy/floors.ts.`)
+      problems.push(`${source.path} has no layer: add its folder to test/tidy/Layers.ts.`)
       continue
     }
     for (const found of source.imports) {
       if (found.kind === "dynamic" && found.specifier === "") {
-        problems.push(`${where(source, found.line)} imports a computed name: no check can see what it loads.`)
+        problems.push(`${where(source, found.line)} imports a computed name, which cannot be checked. Use a literal.`)
         continue
       }
       const target = resolve(source.path, found.specifier)
       if (target === undefined || target.endsWith("package.json")) continue
       const place = placeOf(target)
-      if (place === undefined) problems.push(`${where(source, found.line)} imports ${target}, which has no floor.`)
-      else if (place.floor > own.floor && !FLOOR_EXCEPTIONS.has(`${source.path} → ${target}`)) {
+      if (place === undefined) problems.push(`${where(source, found.line)} imports ${target}, which has no layer.`)
+      else if (place.layer > own.layer && !LAYER_EXCEPTIONS.has(`${source.path} → ${target}`)) {
         problems.push(
-          `${where(source, found.line)} (floor ${own.floor}) imports ${target} (floor ${place.floor}): a lower floor that must call up defines a port.`
+          `${where(source, found.line)} (layer ${own.layer}) imports ${target} (layer ${place.layer}): to call a higher layer, define a port.`
         )
       }
     }
@@ -73,7 +73,7 @@ export function floorProblems(sources: ReadonlyArray<Source>): Problems {
   return problems
 }
 
-/** Folders of one floor do not import each other in a circle. */
+/** Two folders in the same layer must not import each other. */
 export function circleProblems(sources: ReadonlyArray<Source>): Problems {
   const edges = new Map<string, Map<string, string>>()
   for (const source of sources) {
@@ -81,7 +81,7 @@ export function circleProblems(sources: ReadonlyArray<Source>): Problems {
     for (const found of source.imports) {
       const target = resolve(source.path, found.specifier)
       const place = target === undefined ? undefined : placeOf(target)
-      if (own === undefined || place === undefined || place.path === own.path || place.floor !== own.floor) continue
+      if (own === undefined || place === undefined || place.path === own.path || place.layer !== own.layer) continue
       const out = edges.get(own.path) ?? new Map<string, string>()
       if (!out.has(place.path)) out.set(place.path, where(source, found.line))
       edges.set(own.path, out)
@@ -103,30 +103,32 @@ const IMPURE_MENTIONS =
 const isBuiltin = (specifier: string): boolean =>
   specifier.startsWith("node:") || builtinModules.includes(specifier.split("/")[0]!)
 
-/** Names that an import takes from effect: of the barrel its names, of a deep path the module. */
+/**
+ * Returns the `effect` modules that an import uses: the imported names for the barrel, or the module of a deep path.
+ */
 function effectNames(found: Import): ReadonlyArray<string> {
   if (found.specifier === "effect") return found.names
   return found.specifier.startsWith("effect/") ? [found.specifier.slice("effect/".length).split("/").at(-1)!] : []
 }
 
-/** `packages/core` is pure: no input or output, no clock, no chance, no effects. */
+/** `packages/core` is pure: no I/O, clock, randomness or effects. */
 export function purityProblems(sources: ReadonlyArray<Source>): Problems {
   const problems: Array<string> = []
   for (const source of sources.filter((one) => within(one.path, CORE_ROOT))) {
     const contract = CONTRACT_FOLDERS.some((folder) => within(source.path, folder))
     for (const found of source.imports) {
       if (isBuiltin(found.specifier) || found.specifier.startsWith("@effect/platform")) {
-        problems.push(`${where(source, found.line)} imports ${found.specifier}: core does no input or output.`)
+        problems.push(`${where(source, found.line)} imports ${found.specifier}: core must not do I/O.`)
       }
       for (const name of effectNames(found)) {
         const allowed = PURE_EFFECT_MODULES.has(name) || (contract && CONTRACT_EFFECT_MODULES.has(name))
         if (!allowed)
-          problems.push(`${where(source, found.line)} imports ${name} from effect: core uses its data modules only.`)
+          problems.push(`${where(source, found.line)} imports ${name} from effect: core may use only its data modules.`)
       }
     }
     for (const mention of source.mentions) {
       if (!IMPURE_MENTIONS.test(mention.name)) continue
-      problems.push(`${where(source, mention.line)} uses ${mention.name}: in core time and chance are arguments.`)
+      problems.push(`${where(source, mention.line)} uses ${mention.name}: core must take time and randomness as arguments.`)
     }
   }
   return problems
@@ -149,7 +151,7 @@ export function nodeProblems(sources: ReadonlyArray<Source>): Problems {
 const RUNTIME_MENTIONS =
   /^(Date\.now|new Date|Math\.random|performance\.\w+|process\.(nextTick|hrtime)|setTimeout|setInterval|setImmediate|queueMicrotask|crypto\.\w+|globalThis\.crypto\.\w+)$/
 
-/** Time, chance and later moments come through ports, so that a simulation can be all of them. */
+/** Time, randomness and scheduling come through ports, so that a simulation can control them. */
 export function runtimeProblems(sources: ReadonlyArray<Source>): Problems {
   return sources
     .filter((one) => within(one.path, SERVER_ROOT) && !within(one.path, `${SERVER_ROOT}/io`))
@@ -158,12 +160,12 @@ export function runtimeProblems(sources: ReadonlyArray<Source>): Problems {
         .filter(({ name }) => RUNTIME_MENTIONS.test(name))
         .map(
           ({ name, line }) =>
-            `${where(source, line)} uses ${name}: the server asks Effect's services, or io/Turn, for it.`
+            `${where(source, line)} uses ${name}: use Effect's services or server/src/io instead.`
         )
     )
 }
 
-/** The command line imports the client; the broker is loaded by `serve` and by `testing` alone. */
+/** The command line may import the client. Only `serve` and `testing` load the broker. */
 export function cliProblems(sources: ReadonlyArray<Source>): Problems {
   const problems: Array<string> = []
   for (const source of sources.filter((one) => within(one.path, CLI_ROOT))) {
@@ -174,7 +176,7 @@ export function cliProblems(sources: ReadonlyArray<Source>): Problems {
       const entry = CLI_SERVER_ENTRY.get(source.path)
       if (entry !== undefined && (entry === found.kind || found.kind === "type")) continue
       problems.push(
-        `${where(source, found.line)} imports ${target}: the broker is loaded on demand, by serve and testing.`
+        `${where(source, found.line)} imports ${target}: only serve and testing may load the broker.`
       )
     }
   }
@@ -185,11 +187,11 @@ export function sizeProblems(sources: ReadonlyArray<Source>): Problems {
   return sources
     .filter((source) => source.lines > LINES_MAX && !LONG_FILES.has(source.path))
     .map(
-      (source) => `${source.path} has ${source.lines} lines, and ${LINES_MAX} is the limit: it is more than one thing.`
+      (source) => `${source.path} has ${source.lines} lines, but the limit is ${LINES_MAX}. Split it.`
     )
 }
 
-/** Words of a file name: `fetchHelper.test.ts` → fetch, helper, test. */
+/** Splits a file name into words: `fetchHelper.test.ts` → fetch, helper, test. */
 const wordsOf = (path: string): ReadonlyArray<string> =>
   posix
     .basename(path, ".ts")
@@ -200,11 +202,11 @@ const wordsOf = (path: string): ReadonlyArray<string> =>
 export function nameProblems(paths: ReadonlyArray<string>): Problems {
   return paths.flatMap((path) => {
     const banned = wordsOf(path).find((word) => BANNED_WORDS.has(word))
-    return banned === undefined ? [] : [`${path} is named "${banned}": a name says what is inside.`]
+    return banned === undefined ? [] : [`${path} has "${banned}" in its name. Name the file after its content.`]
   })
 }
 
-/** Functions of the program; the bodies of `describe` and `it` may be long. */
+/** Limits the length of functions outside test files. The bodies of `describe` and `it` may be long. */
 export function functionProblems(sources: ReadonlyArray<Source>): Problems {
   return sources
     .filter((source) => !source.path.endsWith(".test.ts"))
@@ -213,7 +215,7 @@ export function functionProblems(sources: ReadonlyArray<Source>): Problems {
         .filter((one) => one.lines > FUNCTION_LINES_MAX && !LONG_FUNCTIONS.has(`${source.path}#${one.name}`))
         .map(
           (one) =>
-            `${where(source, one.line)} ${one.name} has ${one.lines} lines, and ${FUNCTION_LINES_MAX} is the limit.`
+            `${where(source, one.line)} ${one.name} has ${one.lines} lines, but the limit is ${FUNCTION_LINES_MAX}.`
         )
     )
 }
@@ -228,12 +230,12 @@ export function handlerProblems(handlers: ReadonlyArray<string>, messages: Reado
       const message = known.get(name.slice(0, 2))
       if (message === name) return []
       return [
-        `${path} should be named as its messages, ${message ?? `of which there are none with ${name.slice(0, 2)}`}.`
+        `${path} must be named after its message module: ${message ?? `none has the API key ${name.slice(0, 2)}`}.`
       ]
     })
 }
 
-/** An entry of an allow-list that is no longer needed hides the next fault. */
+/** An allow-list entry that is no longer needed would hide the next violation. */
 export function staleExceptions(sources: ReadonlyArray<Source>): Problems {
   const problems: Array<string> = []
   const longFunctions = new Set(
@@ -248,19 +250,19 @@ export function staleExceptions(sources: ReadonlyArray<Source>): Problems {
   const crossings = new Set(
     sources.flatMap((source) => source.imports.map((one) => `${source.path} → ${resolve(source.path, one.specifier)}`))
   )
-  for (const key of FLOOR_EXCEPTIONS.keys())
-    if (!crossings.has(key)) problems.push(`FLOOR_EXCEPTIONS: ${key} is not there.`)
+  for (const key of LAYER_EXCEPTIONS.keys())
+    if (!crossings.has(key)) problems.push(`LAYER_EXCEPTIONS: ${key} does not exist.`)
   return problems
 }
 
 const SLEEP: ReadonlySet<string> = new Set(["Effect.sleep", "setTimeout", "setInterval", "socket.setTimeout"])
 
-/** A sleep in the server is a poll until it is shown not to be: each file that has one is named with its reason. */
+/** A sleep in the server is presumed to be polling, so each file that has one must be listed with its reason. */
 export function sleepProblems(sources: ReadonlyArray<Source>): Problems {
   const server = sources.filter((source) => within(source.path, SERVER_ROOT) || within(source.path, CORE_ROOT))
   const sleeping = server.filter((source) => source.mentions.some(({ name }) => SLEEP.has(name)))
   const unnamed = sleeping.filter((source) => !SLEEPERS.has(source.path))
   return unnamed.map(
-    (source) => `${source.path} lets time pass; wait for an event, or name it with its reason in floors.ts.`
+    (source) => `${source.path} sleeps. Wait for an event, or list the file with its reason in test/tidy/Layers.ts.`
   )
 }

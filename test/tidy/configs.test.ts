@@ -1,9 +1,9 @@
 /**
- * Every config that DescribeConfigs shows is read by something, or its documentation begins with why it changes nothing.
+ * Every config that DescribeConfigs shows is either read by the code or documented as having no effect.
  *
- * A broker key is read where its name stands in the source outside of the definitions (`group.consumer.min.${key}` names all
- * that fit); one that is the default of a topic's or group's key is read with that key. A topic's key is read where its
- * property of `TopicSettings` is.
+ * A broker key counts as read if its name appears in the source outside the definitions (`group.consumer.min.${key}`
+ * covers all matching keys). A broker key that is the default for a topic or group key is read through that key. A
+ * topic key counts as read if its `TopicSettings` property is read.
  */
 import { readdirSync, readFileSync } from "node:fs"
 import { join, resolve } from "node:path"
@@ -38,7 +38,10 @@ const names = new Set(
 )
 const patterns = Array.from(text.matchAll(/`([a-z]+\.[a-z.]*)\$\{\w+\}`/g), (match) => match[1]!)
 
-/** `segmentMs: integer("segment.ms")`: the property by which a topic's key is read; the policy has two. */
+/**
+ * The property through which each topic key is read, as in `segmentMs: integer("segment.ms")`. The cleanup policy has
+ * two.
+ */
 const properties = new Map([
   ["cleanup.policy", "compacts"],
   ...Array.from(settings.matchAll(/(\w+): \w+\(\w*\(?"([a-z.]+)"/g), (match) => [match[2]!, match[1]!] as const)
@@ -64,7 +67,7 @@ it("every config that is shown is read, or says why it is not", () => {
       if (!isRead(kind, definition) && !saysSo(definition)) silent.push(key)
     }
   }
-  expect(silent, "make them work, or begin their documentation with KEPT").toEqual([])
+  expect(silent, "implement these configs, or start their documentation with KEPT").toEqual([])
 })
 
 it("a config that says that it changes nothing is read by nobody", () => {

@@ -1,5 +1,5 @@
 /**
- * The house rules, held against the whole repository, and each check held against a fault planted for it.
+ * Runs the code convention checks on the whole repository, and tests each check on a deliberate violation.
  */
 import { describe, expect, it } from "vitest"
 import * as Checks from "./checks.ts"
@@ -12,11 +12,11 @@ const paths = everything.map((source) => source.path)
 const handlers = listFiles("packages/server/src/handlers")
 const messages = listFiles("packages/core/src/protocol/messages")
 
-const planted = (path: string, text: string): ReadonlyArray<Source> => [sourceOf(path, text)]
+const fixture = (path: string, text: string): ReadonlyArray<Source> => [sourceOf(path, text)]
 
 describe("the repository", () => {
-  it("keeps its floors", () => expect(Checks.floorProblems(product)).toEqual([]))
-  it("has no circles on a floor", () => expect(Checks.circleProblems(product)).toEqual([]))
+  it("keeps its layers", () => expect(Checks.layerProblems(product)).toEqual([]))
+  it("has no circles on a layer", () => expect(Checks.circleProblems(product)).toEqual([]))
   it("keeps core pure", () => expect(Checks.purityProblems(product)).toEqual([]))
   it("imports Node in io and the command line only", () => expect(Checks.nodeProblems(product)).toEqual([]))
   it("asks ports for time and chance", () => expect(Checks.runtimeProblems(product)).toEqual([]))
@@ -35,7 +35,7 @@ describe("the repository", () => {
 
 const LOW = "packages/core/src/record/X.ts"
 
-describe("floors, on a planted fault", () => {
+describe("layers, on a deliberate violation", () => {
   it.each([
     ["a relative import", 'import { a } from "../metadata/A.ts"'],
     ["a type import", 'import type { A } from "../metadata/A.ts"'],
@@ -43,22 +43,22 @@ describe("floors, on a planted fault", () => {
     ["another package", 'import { a } from "@chronik-effect/server/io/A.ts"'],
     ["a re-export", 'export * from "../metadata/A.ts"'],
     ["a dynamic import", 'export const load = () => import("../metadata/A.ts")']
-  ])("sees %s of a higher floor", (_name, text) => {
-    expect(Checks.floorProblems(planted(LOW, text))).toEqual([expect.stringContaining("(floor 2) imports")])
+  ])("sees %s of a higher layer", (_name, text) => {
+    expect(Checks.layerProblems(fixture(LOW, text))).toEqual([expect.stringContaining("(layer 2) imports")])
   })
 
-  it("sees a computed import, a folder without a floor, and lets lower and own floors pass", () => {
-    expect(Checks.floorProblems(planted(LOW, "export const load = (name: string) => import(name)"))).toHaveLength(1)
-    expect(Checks.floorProblems(planted("packages/core/src/attic/X.ts", ""))).toHaveLength(1)
-    expect(Checks.floorProblems(planted(LOW, 'import { a } from "../attic/A.ts"'))).toHaveLength(1)
+  it("sees a computed import, a folder without a layer, and lets lower and own layers pass", () => {
+    expect(Checks.layerProblems(fixture(LOW, "export const load = (name: string) => import(name)"))).toHaveLength(1)
+    expect(Checks.layerProblems(fixture("packages/core/src/attic/X.ts", ""))).toHaveLength(1)
+    expect(Checks.layerProblems(fixture(LOW, 'import { a } from "../attic/A.ts"'))).toHaveLength(1)
     const fine = 'import { a } from "../base/A.ts"\nimport { b } from "./B.ts"\nimport { c } from "../protocol/C.ts"'
-    expect(Checks.floorProblems(planted(LOW, fine))).toEqual([])
+    expect(Checks.layerProblems(fixture(LOW, fine))).toEqual([])
     expect(
-      Checks.floorProblems(planted(LOW, '// import { a } from "../metadata/A.ts"\nconst s = "import(x)"'))
+      Checks.layerProblems(fixture(LOW, '// import { a } from "../metadata/A.ts"\nconst s = "import(x)"'))
     ).toEqual([])
   })
 
-  it("sees two folders of a floor that import each other", () => {
+  it("sees two folders of a layer that import each other", () => {
     const pair = [
       sourceOf("packages/core/src/record/A.ts", 'import { b } from "../wal/B.ts"'),
       sourceOf("packages/core/src/wal/B.ts", 'import type { A } from "../record/A.ts"')
@@ -68,7 +68,7 @@ describe("floors, on a planted fault", () => {
   })
 })
 
-describe("purity, on a planted fault", () => {
+describe("purity, on a deliberate violation", () => {
   it.each([
     'import { readFileSync } from "node:fs"',
     'import { readFileSync } from "fs"',
@@ -82,57 +82,57 @@ describe("purity, on a planted fault", () => {
     "export const env = process.env.HOME",
     "export const bytes = Buffer.alloc(1)"
   ])("sees %s", (text) => {
-    expect(Checks.purityProblems(planted(LOW, text)).length).toBeGreaterThan(0)
+    expect(Checks.purityProblems(fixture(LOW, text)).length).toBeGreaterThan(0)
   })
 
   it("lets data modules pass, and RPC in the contract folders only", () => {
     expect(
-      Checks.purityProblems(planted(LOW, 'import { Data, Result } from "effect"\nimport * as O from "effect/Option"'))
+      Checks.purityProblems(fixture(LOW, 'import { Data, Result } from "effect"\nimport * as O from "effect/Option"'))
     ).toEqual([])
     const rpc = 'import { Rpc } from "effect/rpc"'
-    expect(Checks.purityProblems(planted("packages/core/src/peer/X.ts", rpc))).toEqual([])
-    expect(Checks.purityProblems(planted(LOW, rpc)).length).toBeGreaterThan(0)
+    expect(Checks.purityProblems(fixture("packages/core/src/peer/X.ts", rpc))).toEqual([])
+    expect(Checks.purityProblems(fixture(LOW, rpc)).length).toBeGreaterThan(0)
   })
 })
 
-describe("the other checks, on a planted fault", () => {
+describe("the other checks, on a deliberate violation", () => {
   it("sees Node outside of io", () => {
     for (const name of ["node:net", "fs", "@effect/platform-node/NodeRuntime"]) {
       const text = `import { x } from "${name}"`
-      expect(Checks.nodeProblems(planted("packages/server/src/storage/X.ts", text))).toHaveLength(1)
-      expect(Checks.nodeProblems(planted("packages/server/src/io/X.ts", text))).toEqual([])
+      expect(Checks.nodeProblems(fixture("packages/server/src/storage/X.ts", text))).toHaveLength(1)
+      expect(Checks.nodeProblems(fixture("packages/server/src/io/X.ts", text))).toEqual([])
     }
   })
 
   it("sees time and chance that come past the ports", () => {
     for (const text of ["setTimeout(f, 1)", "queueMicrotask(f)", "const now = Date.now()", "const x = Math.random()"]) {
-      expect(Checks.runtimeProblems(planted("packages/server/src/storage/X.ts", text))).not.toEqual([])
-      expect(Checks.runtimeProblems(planted("packages/server/src/io/X.ts", text))).toEqual([])
+      expect(Checks.runtimeProblems(fixture("packages/server/src/storage/X.ts", text))).not.toEqual([])
+      expect(Checks.runtimeProblems(fixture("packages/server/src/io/X.ts", text))).toEqual([])
     }
   })
 
   it("sees the command line load the broker", () => {
     const broker = 'import { startStandalone } from "@chronik-effect/server/Standalone.ts"'
     const storage = 'import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"'
-    expect(Checks.cliProblems(planted("packages/cli/src/commands/Topic.ts", broker))).toHaveLength(1)
-    expect(Checks.cliProblems(planted("packages/cli/src/commands/Serve.ts", broker))).toHaveLength(1)
-    expect(Checks.cliProblems(planted("packages/cli/src/Cli.ts", storage))).toHaveLength(1)
-    expect(Checks.cliProblems(planted("packages/cli/src/testing.ts", broker))).toEqual([])
+    expect(Checks.cliProblems(fixture("packages/cli/src/commands/Topic.ts", broker))).toHaveLength(1)
+    expect(Checks.cliProblems(fixture("packages/cli/src/commands/Serve.ts", broker))).toHaveLength(1)
+    expect(Checks.cliProblems(fixture("packages/cli/src/Cli.ts", storage))).toHaveLength(1)
+    expect(Checks.cliProblems(fixture("packages/cli/src/testing.ts", broker))).toEqual([])
   })
 
   it("sees long files and long functions, generators and methods among them", () => {
     const body = "\n".repeat(80)
-    expect(Checks.sizeProblems(planted(LOW, "\n".repeat(801)))).toHaveLength(1)
-    expect(Checks.sizeProblems(planted(LOW, "\n".repeat(800)))).toEqual([])
+    expect(Checks.sizeProblems(fixture(LOW, "\n".repeat(801)))).toHaveLength(1)
+    expect(Checks.sizeProblems(fixture(LOW, "\n".repeat(800)))).toEqual([])
     for (const text of [
       `function f() {${body}}`,
       `const f = () => {${body}}`,
       `class A { m() {${body}} }`,
       `const e = Effect.gen(function* () {${body}})`
     ]) {
-      expect(Checks.functionProblems(planted(LOW, text))).toHaveLength(1)
+      expect(Checks.functionProblems(fixture(LOW, text))).toHaveLength(1)
     }
-    expect(Checks.functionProblems(planted(LOW, `function f() {${"\n".repeat(69)}}`))).toEqual([])
+    expect(Checks.functionProblems(fixture(LOW, `function f() {${"\n".repeat(69)}}`))).toEqual([])
   })
 
   it("sees a name that says nothing", () => {
@@ -149,10 +149,10 @@ describe("the other checks, on a planted fault", () => {
   })
 })
 
-describe("waiting, on a planted fault", () => {
+describe("waiting, on a deliberate violation", () => {
   it("sees a sleeping loop in the server and lets the command line pass", () => {
     const poll = "while (!done()) yield* Effect.sleep(10)"
-    expect(Checks.sleepProblems(planted("packages/server/src/storage/X.ts", poll))).toHaveLength(1)
-    expect(Checks.sleepProblems(planted("packages/cli/src/X.ts", poll))).toEqual([])
+    expect(Checks.sleepProblems(fixture("packages/server/src/storage/X.ts", poll))).toHaveLength(1)
+    expect(Checks.sleepProblems(fixture("packages/cli/src/X.ts", poll))).toEqual([])
   })
 })

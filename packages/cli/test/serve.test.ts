@@ -9,7 +9,7 @@ import { afterAll, describe, expect, it, vi } from "vitest"
 import { freePort } from "../../../test/support/BrokerProcess.ts"
 import { LAUNCHER } from "../../../test/support/Launcher.ts"
 
-// Each test starts several processes, which share the machine with other tests.
+// Each test starts several processes, which share the host with other tests.
 vi.setConfig({ testTimeout: 120_000 })
 
 const folder = mkdtempSync(join(tmpdir(), "chronik-cli-"))

@@ -68,13 +68,13 @@ describe("startBroker", () => {
   })
 
   it("leaves nothing behind when closed, however often", async () => {
-    // Of this process: sockets, files and timers; what the test runner itself keeps is in it before and after.
+    // Returns this process's sockets, files and timers. The test runner's own resources appear both before and after.
     const held = () =>
       process
         .getActiveResourcesInfo()
         .filter((name) => name !== "Immediate")
         .sort()
-    // By turns of the loop: `expect.poll` waits by a timer of its own, which it would then find.
+    // Polls once per event-loop tick, because `expect.poll` uses a timer that would show up as a leak.
     const until = async (isSo: (names: ReadonlyArray<string>) => boolean) => {
       for (const deadline = performance.now() + 10_000; !isSo(held()) && performance.now() < deadline; ) {
         await new Promise((resume) => setImmediate(resume))

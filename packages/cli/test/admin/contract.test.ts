@@ -1,4 +1,4 @@
-/** The types that programs get say what the contract of the port says, call by call. Mostly a matter of `tsc`. */
+/** Checks that the published types match the admin port's contract, call by call. `tsc` does most of the work. */
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { Rpc, RpcGroup } from "effect/rpc"
 import { RpcSchema } from "effect/rpc"
@@ -30,7 +30,7 @@ type Differs<Name extends keyof AdminApi> =
     : Name
 type Differing = { readonly [Name in keyof AdminApi]: Differs<Name> }[keyof AdminApi]
 
-/** Does not compile when a call differs, and then names it. */
+/** Fails to compile if a call differs, and names that call. */
 const agree: [Differing] extends [never] ? true : Differing = true
 
 it("has every call of the contract, and knows which are streams", () => {

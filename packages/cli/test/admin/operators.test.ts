@@ -1,4 +1,4 @@
-/** What the commands `user`, `acl`, `transaction` and `cluster` do, done by the admin client. */
+/** The operations of the `user`, `acl`, `transaction` and `cluster` commands, performed through the admin client. */
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, onTestFinished } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
@@ -76,7 +76,7 @@ it("changes a cluster's controller, replicas and members", { timeout: 120_000 },
   const admin = connectAdmin({ address: `127.0.0.1:${cluster.port + 2_000}` })
   const soon = <A>(look: () => Promise<A>) => expect.poll(look, { timeout: 30_000 })
   const node = (await admin.quorum()).leader === 1 ? 2 : 1
-  // Another voter may be quicker, so it is asked for again.
+  // Another voter may win the election, so the request is repeated.
   await soon(() => admin.transferLeadership({ node }).then(() => admin.quorum())).toMatchObject({ leader: node })
   await refused(admin.transferLeadership({ node: 9 }), "InvalidInput", "9")
   const topic = "orders"

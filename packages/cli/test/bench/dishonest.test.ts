@@ -1,5 +1,6 @@
 /**
- * The benchmark against a broker that acknowledges and then cheats: each way of cheating must be told, and fail the run.
+ * Runs the benchmark against a broker that acknowledges and then cheats. Each kind of cheating must be reported and
+ * fail the run.
  */
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
@@ -27,10 +28,10 @@ async function startCheat(cheat: Cheat): Promise<FakeBroker> {
   let topic = ""
   let produced = 0
   let end = 0
-  // The run ends by this clock: after a hundred batches, however slow the machine is.
+  // This clock ends the run after 100 batches, however slow the host is.
   vi.spyOn(performance, "now").mockImplementation(() => produced)
   const append = (batch: Uint8Array): number => {
-    // Not slice(): that of a Buffer is a view.
+    // Not slice(): on a Buffer it returns a view.
     const kept = new Uint8Array(batch)
     RecordBatch.setBaseOffset(kept, 0, end)
     log.push(kept)
@@ -73,7 +74,7 @@ async function startCheat(cheat: Cheat): Promise<FakeBroker> {
   return broker
 }
 
-/** The command in this process: its exit code, and what it printed. */
+/** Runs the command in this process and returns its exit code and output. */
 async function bench(broker: FakeBroker): Promise<{ code: number; text: string }> {
   let text = ""
   const take = (chunk: unknown) => {

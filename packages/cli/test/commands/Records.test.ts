@@ -10,7 +10,7 @@ import { type InputForm, Lines, recordOfLine } from "../../src/commands/RecordIn
 import { type Broker, startBroker } from "../../src/testing.ts"
 import { commandLine } from "./CommandLine.ts"
 
-// Each test starts several processes, which share the machine with other tests.
+// Each test starts several processes, which share the host with other tests.
 vi.setConfig({ testTimeout: 120_000 })
 
 const folder = mkdtempSync(join(tmpdir(), "chronik-records-"))

@@ -26,7 +26,7 @@ const look = (atMs: number, records: number, ...counts: ReadonlyArray<number>): 
 it("is what came in between, in time and in number", () => {
   const load = loadBetween(look(1_000, 100, 100, 100, 100), look(3_000, 500, 100, 150, 200))
   expect(load).toMatchObject({ seconds: 2, recordsInPerSecond: 200 })
-  // Of 100 new ones, none took up to 1 ms, half up to 2 ms, and of the others only that is known.
+  // Of 100 new samples, none took up to 1 ms and half took up to 2 ms. The rest are only known to be slower.
   expect(load.apis).toEqual([{ api: "Produce", perSecond: 50, p50Ms: 2, p99Ms: 2 }])
 })
 

@@ -11,7 +11,7 @@ import {
 } from "../../src/config/TopicConfig.ts"
 import { topicSettings } from "../../src/config/TopicSettings.ts"
 
-/** Topic keys of Kafka 4.3 with their defaults, from its documentation. */
+/** Kafka 4.3's topic configs and their defaults, from its documentation. */
 const KAFKA_TOPIC_DEFAULTS: Record<string, string> = {
   "cleanup.policy": "delete",
   "compression.gzip.level": "-1",

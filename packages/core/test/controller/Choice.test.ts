@@ -79,7 +79,8 @@ describe("the choice of a leader", () => {
           expect(leader !== undefined).toBe(candidates.length > 0)
           if (leader === undefined) return
           expect(leader.electable).toBe(true)
-          // A record that a quorum holds is held by one of any majority: those at or below the leader are one.
+          // Any majority contains a replica that has every committed record, and the replicas at or below the leader's
+          // position form a majority.
           const ahead = answers.filter((other) => comparePoints(other.position, leader.position) > 0).length
           expect(ahead + silent).toBeLessThan(majorityOf(counted))
         }

@@ -1,9 +1,11 @@
 /**
- * A small cluster around real controllers, for properties: the metadata log is real, nodes are as simple as the rules allow.
+ * A model cluster around real controllers, for property tests. The metadata log is real, and the nodes are as simple as
+ * the rules allow.
  *
- * A replica is a promise and a position; a follower copies a prefix of its leader's log at once. That is enough to see a
- * leader elected that lacks what was committed. Nodes apply the metadata late (rules 11 and 17), messages are lost, delayed
- * and doubled, nodes die, come back, and lose their disks; controllers die between any two steps. All chance is one seed's.
+ * A replica is a promised epoch and a log position, and a follower copies a prefix of its leader's log instantly. That
+ * is enough to detect an elected leader that lacks committed records. Nodes apply metadata late (rules 11 and 17).
+ * Messages are lost, delayed and duplicated. Nodes crash, restart and lose their disks, and controllers crash between
+ * any two steps. One seed determines all random choices.
  */
 
 import { Prng } from "../../src/base/Prng.ts"
@@ -22,9 +24,9 @@ const ORIGIN: Point = { epoch: 0, offset: 0 }
 interface ModelReplica {
   promised: number
   position: Point
-  /** The epoch that this process leads, and where its marker lies. */
+  /** The epoch that this process leads, and the offset of its epoch start record. */
   leads: number
-  /** The promise for which it was refused while it led. */
+  /** The promised epoch for which a replica rejected it while it was the leader. */
   refusedBy: number
   markerOffset: number
 }
@@ -35,9 +37,9 @@ interface ModelNode {
   incarnation: number
   up: boolean
   silent: boolean
-  /** Applies no metadata for a while: what rules 11 and 17 are about. */
+  /** The node applies no metadata for a while, which is the case that rules 11 and 17 cover. */
   lags: boolean
-  /** Place in `images` that it has applied. */
+  /** The index in `images` up to which the node has applied. */
   applied: number
   replicas: Array<ModelReplica>
 }
@@ -59,12 +61,13 @@ export class ModelCluster {
   #pending: Array<{ readonly ticket: number; readonly command: Command }> = []
   #letters: Array<Letter> = []
   readonly #committed: Array<Point>
-  /** Elections that have applied: epoch and what the leader held. */
+  /** The applied elections, each with its epoch and the leader's log. */
   readonly #elected: Array<Array<{ readonly epoch: number; readonly position: Point }>>
 
   /**
-   * `mayLoseHalf`: of two replicas one, and of four two, may lose its disk. What the others have is enough to lead, unless the set had just
-   * changed: then the partition waits for ever, so such a cluster is one for safety alone.
+   * With `mayLoseHalf`, one of two replicas, or two of four, may lose their disks. The remaining replicas can elect a
+   * leader unless the replica set has just changed. In that case the partition stays offline forever, so such a cluster
+   * only tests safety.
    */
   constructor(seed: number, nodes: number, partitions: number, mayLoseHalf = false) {
     this.#mayLoseHalf = mayLoseHalf
@@ -134,7 +137,7 @@ export class ModelCluster {
     this.seen.elections++
     const leader = this.nodes[after.leader - 1]!
     const { position } = leader.replicas[p]!
-    // A disk that has gone since is not the one that was elected: nobody leads, and it will be elected anew.
+    // A disk that was replaced since is not the elected one. The partition has no leader until the next election.
     if (leader.directoryId !== after.directories[after.replicas.indexOf(after.leader)]) return
     this.#elected[p]!.push({ epoch: after.leaderEpoch, position })
     if (comparePoints(position, this.#committed[p]!) < 0) {
@@ -153,7 +156,7 @@ export class ModelCluster {
 
   // --- one step of everything
 
-  /** `faults`: none while it heals. */
+  /** `faults` is false while the cluster heals. */
   step(faults: boolean): void {
     this.now += this.random.between(1, 30)
     if (faults) this.#fault()
@@ -196,7 +199,9 @@ export class ModelCluster {
     else if (dice < 26) node.lags = !node.lags
   }
 
-  /** A disk may be lost while a majority of each of its partitions has another: what is lost beyond that no rule brings back. */
+  /**
+   * A disk may be lost only if a majority of each of its partitions survives. No rule can recover from a greater loss.
+   */
   #canLose(node: ModelNode): boolean {
     // A set may be about to shrink.
     if (this.#pending.length > 0) return false
@@ -230,7 +235,7 @@ export class ModelCluster {
   #changeController(): void {
     this.seen.controllers++
     this.#controller.deactivate()
-    // Some of what was proposed is in the log, the rest is not.
+    // Only some of the proposed commands reached the log.
     this.#pending = this.#pending.slice(0, this.random.below(this.#pending.length + 1))
     const old = this.#controller
     this.#controller = this.#another()
@@ -264,7 +269,7 @@ export class ModelCluster {
     })
   }
 
-  /** The partition as the node knows it, if it may lead it (rules 9 and 19). */
+  /** Returns the node's view of the partition, if the node may lead it (rules 9 and 19). */
   #led(node: ModelNode, p: number): PartitionImage | undefined {
     const image = this.images[node.applied]!
     const partition = image.topicById(TOPIC)?.partitions[p]
@@ -293,7 +298,7 @@ export class ModelCluster {
       if (faults && this.random.chance(0.4)) continue
       const copy = follower.replicas[p]!
       if (copy.promised > epoch) {
-        // Rule 12: refused, by a learner as well, it leads no more and says so.
+        // Rule 12: a leader that is rejected, even by a learner, steps down and reports it.
         replica.refusedBy = copy.promised
         return
       }
@@ -305,7 +310,7 @@ export class ModelCluster {
     this.#advance(partition, p)
   }
 
-  /** What the leader may take for committed, by the set that it knows. */
+  /** Returns what the leader may consider committed, given the replica set that it knows. */
   #advance(partition: PartitionImage, p: number): void {
     const epoch = partition.leaderEpoch
     const held = countedReplicas(partition)
@@ -421,7 +426,7 @@ export class ModelCluster {
     }
   }
 
-  /** What is missing after healing; undefined when all is well. */
+  /** Describes what is still wrong after healing, or returns undefined if nothing is. */
   unsettled(): string | undefined {
     for (let p = 0; p < this.partitions; p++) {
       const partition = this.partition(p)
@@ -444,5 +449,5 @@ export class ModelCluster {
 
 const blank = (): ModelReplica => ({ promised: 0, refusedBy: -1, position: ORIGIN, leads: -1, markerOffset: 0 })
 
-/** The newest epoch that it knows to be promised. */
+/** The newest epoch that the node knows to be promised. */
 const aheadOf = ({ promised, refusedBy }: ModelReplica): number => Math.max(promised, refusedBy)

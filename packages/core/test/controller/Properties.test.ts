@@ -24,13 +24,14 @@ describe("a controller among nodes that die, disks that are lost and controllers
         }
         expect(missing).toBe(undefined)
       }),
-      // The example: a learner that had promised more than its leader knew.
+      // The example has a learner that promised a newer epoch than its leader knew of.
       { numRuns: 60, examples: [[47444613]] }
     )
   })
 
   it("elects nobody who lacks what was committed where half of a set has lost its disks", () => {
-    // The first 100 have one that is elected wrongly if it is not asked whether the set had just changed.
+    // One of the first 100 runs elects the wrong leader unless the election checks whether the replica set has just
+    // changed.
     for (let seed = 1; seed <= 100; seed++) {
       const cluster = new ModelCluster(seed, 4, 2, true)
       for (let i = 0; i < 250; i++) cluster.step(true)

@@ -6,7 +6,7 @@ import type { Command } from "../../src/metadata/Command.ts"
 import { emptyImage, type MetadataImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 
-/** Three nodes, all partitions led by the first, in topics of `size`. */
+/** Creates three nodes and topics of `size` partitions, all led by the first node. */
 class Cluster {
   image: MetadataImage = emptyImage("c")
   readonly controller: Controller
@@ -52,7 +52,7 @@ class Cluster {
     this.controller.heartbeat(this.now, { ...heartbeat, wantsToStop: false, partitions: [] })
   }
 
-  /** All that there is now, as the controller hands it out. */
+  /** Returns all of the controller's pending output. */
   slices(): ReadonlyArray<ControllerReady> {
     const slices: Array<ControllerReady> = []
     for (let ready = this.controller.ready(); ready !== undefined; ready = this.controller.ready()) {
@@ -61,7 +61,7 @@ class Cluster {
     return slices
   }
 
-  /** Node 1 dies. */
+  /** Node 1 fails. */
   fence(): void {
     this.now = 500
     for (const nodeId of [2, 3]) this.heartbeat(nodeId)
@@ -84,7 +84,7 @@ class Cluster {
     }
   }
 
-  /** Answers what was asked and decided on the way. */
+  /** Returns the requests and decisions made along the way. */
   failOver() {
     this.fence()
     const asked = this.slices()
@@ -125,7 +125,7 @@ describe.each([
       for (const partition of topic.partitions) if (partition.leader === 3 && partition.leaderEpoch === 1) led++
     }
     expect(led).toBe(COUNT)
-    // Only sessions are waited for, and nothing is to be done before.
+    // Only session timeouts are pending, and nothing is due before them.
     expect(cluster.slices()).toEqual([])
     expect(cluster.controller.nextDeadline()).toBe(500 + defaultControllerOptions.sessionMs)
     cluster.controller.tick(700)

@@ -1,10 +1,12 @@
 /**
- * Runs a text scenario against controllers and prints what they do. The metadata log is real (`replay`), nodes are words.
+ * Runs a text scenario against controllers and prints what they do. The metadata log is real (`replay`), and the nodes
+ * are scripted.
  *
- * A file is a list of blocks: command lines, `----`, the trace, an empty line. Lines that begin with `#` are remarks. Node 1
- * lies on directory d1 until it is wiped. Partitions are named `topic-number`. Commands of the controller are applied after
- * each line, unless `hold` puts them off until `commit` or `lose`. Time moves by `tick +ms` from deadline to deadline, by
- * `run +ms 1 2` while these nodes heartbeat, and by `pause +ms` while the controller stands still.
+ * A file is a list of blocks: command lines, `----`, the trace and an empty line. Lines that start with `#` are
+ * comments. Node 1 uses directory d1 until it is wiped. Partitions are named `topic-number`. The controller's commands
+ * are applied after each line, unless `hold` defers them until `commit` or `lose`. `tick +ms` advances time from
+ * deadline to deadline, `run +ms 1 2` advances it while these nodes send heartbeats, and `pause +ms` advances it while
+ * the controller is stalled.
  */
 import { Prng } from "../../src/base/Prng.ts"
 import { Controller, type ControllerOptions, defaultControllerOptions } from "../../src/controller/Controller.ts"
@@ -47,12 +49,12 @@ const numbers = (text: string): ReadonlyArray<number> => text.split(",").filter(
 export class Scenario {
   image: MetadataImage = emptyImage("c")
   now = 0
-  // Before the first controller is made.
+  // Before the first controller is created.
   #options: ControllerOptions = { ...defaultControllerOptions, uncleanElection: isUnclean, compacts: isCompacted }
   readonly #controllers = new Map<string, Controller>()
   #current = "A"
   readonly #nodes = new Map<number, Node>()
-  /** Nodes of an earlier release, until they restart. */
+  /** Nodes that run an earlier release until they restart. */
   readonly #old = new Set<number>()
   #pending: Array<{ readonly by: Controller; readonly ticket: number; readonly command: Command }> = []
   #held = false
@@ -99,7 +101,7 @@ export class Scenario {
         for (const word of words) this.#restart(Number(word), true)
         return
       case "fenced": {
-        // By a command that was in the log already.
+        // Caused by a command that was already in the log.
         const nodeId = Number(words[0])
         this.#apply({ _tag: "FenceNode", nodeId, incarnation: this.#nodes.get(nodeId)!.incarnation, fenced: true })
         return
@@ -224,7 +226,7 @@ export class Scenario {
     this.#apply({ _tag: "AlterConfigs", resourceType: 2, resource: topic, changes: [change] })
   }
 
-  /** Takes what the controller wants done, and applies its commands until nothing is left. */
+  /** Collects the controller's output and applies its commands until none are left. */
   #pump(): void {
     for (;;) {
       const ready = this.controller.ready()
@@ -284,7 +286,7 @@ export class Scenario {
 
   // --- nodes
 
-  /** Time passes while these nodes heartbeat. */
+  /** Advances time while these nodes send heartbeats. */
   #runFor(ms: number, nodes: ReadonlyArray<number>): void {
     for (let passed = 0; passed < ms; passed += this.#options.heartbeatMs) {
       for (const nodeId of nodes) this.#heartbeat(nodeId, [], new Map())
@@ -345,7 +347,7 @@ export class Scenario {
     return { _tag: "CaughtUp", node, directoryId: args.get("on") ?? this.#nodes.get(node)!.directoryId }
   }
 
-  /** `answer 2 3 t-0 at=1/10`: nodes, then partitions. The epoch is the one last asked, unless it is said. */
+  /** `answer 2 3 t-0 at=1/10` lists nodes, then partitions. The epoch defaults to the last one requested. */
   #answer(verb: string, words: ReadonlyArray<string>, args: Args): void {
     const [epoch, offset] = (args.get("at") ?? "0/0").split("/").map(Number)
     const said: PromiseAnswer["answer"] =

@@ -1,7 +1,7 @@
 /**
- * Random interleavings of clients that join, sync, beat, commit, leave and vanish, with commits of the log in between.
- * Whatever the order: one leader, generations rise, everybody who waits is answered once, and an assignment is given for
- * the current generation only.
+ * Random interleavings of clients that join, sync, heartbeat, commit, leave and vanish, with log commits in between. In
+ * any order, there is one leader, generations increase, every waiting request gets exactly one response, and
+ * assignments belong to the current generation.
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
@@ -12,13 +12,13 @@ import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import type { GroupRecord } from "../../src/group/GroupRecord.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 
-/** `proceed`: what a well-behaved client would do next. It makes runs reach deep. */
+/** `proceed` is a well-behaved client's next step. It lets runs reach deep states. */
 type Action = "proceed" | "join" | "sync" | "heartbeat" | "leave" | "commit" | "change" | "restartClient"
 interface Step {
   readonly client: number
   readonly action: Action
   readonly passMs: number
-  /** What happens to the log after this step. */
+  /** The log's behavior after this step. */
   readonly log: "commit" | "hold" | "fail"
 }
 
@@ -31,7 +31,7 @@ interface Client {
   members: ReadonlyArray<string>
   metadata: number
   next: "join" | "sync" | "heartbeat"
-  /** Its one request in flight; a client never sends a second one. */
+  /** The client's request in flight. A client never sends a second one. */
   ticket: number
 }
 
@@ -251,7 +251,7 @@ test("any interleaving keeps the invariants, and nobody waits for ever", () => {
       const world = new World(delayMs)
       for (const one of steps) world.step(one)
       world.commitLog()
-      // Time alone answers everybody and empties the group.
+      // Time alone completes every request and empties the group.
       world.pass(1_000_000)
       world.commitLog()
       world.pass(1_000_000)

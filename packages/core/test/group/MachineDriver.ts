@@ -1,6 +1,6 @@
 /**
- * Drives one group machine as its shell would: decisions become durable after each command, unless they are held back until
- * they are committed or fail. Time moves by `tick` only. What happens is a list of lines.
+ * Drives one group state machine as its shell would. Decisions become durable after each command, unless they are held
+ * back until they commit or fail. Only `tick` advances time. The trace is a list of lines.
  */
 import { type Answer, type Decision, NO_TICKET } from "../../src/coordinator/Decision.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/Commands.ts"
@@ -75,7 +75,7 @@ export class MachineDriver {
     this.now = until
   }
 
-  /** A machine that begins anew, with nothing but the log. */
+  /** Restarts the state machine from the log alone. */
   restart(): void {
     this.machine = this.#make()
     for (const record of this.log) this.machine.load(record)

@@ -1,9 +1,9 @@
 /**
- * A coordinator that dies at any moment and comes back with its log: whatever was decided and not committed is gone, and a
- * part of it may be in the log although nobody was told. Clients go on with what they knew.
+ * A coordinator that crashes at any moment and restarts from its log. Uncommitted decisions are lost, although some may
+ * have reached the log without a response being sent. Clients continue with the state that they had.
  *
- * However it went: nobody waits for ever, an assignment belongs to the generation that asks for it and to the leader that
- * computed it, acknowledged offsets stay, and clients that behave are all members of one stable generation again in time.
+ * In every run, no request waits forever, an assignment belongs to the generation that requests it and to the leader
+ * that computed it, acknowledged offsets survive, and well-behaved clients eventually form one stable generation again.
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
@@ -14,16 +14,16 @@ import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import type { GroupRecord } from "../../src/group/GroupRecord.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 
-/** `everybody`: each client does what it would do next, which makes runs reach deep. */
+/** With `everybody`, each client takes its next step, which lets runs reach deep states. */
 type Action = "proceed" | "everybody" | "heartbeat" | "leave" | "commit" | "change" | "newProcess" | "crash"
 
 interface Step {
   readonly client: number
   readonly action: Action
   readonly passMs: number
-  /** The log keeps up after this step, or it lags. */
+  /** Whether the log catches up after this step. */
   readonly committed: boolean
-  /** At a crash: how many of the decisions under way are in the log all the same. */
+  /** The number of in-flight decisions that reach the log despite a crash. */
   readonly kept: number
 }
 
@@ -32,13 +32,13 @@ interface Client {
   readonly instance: string | null
   memberId: string
   generation: number
-  /** Names the answer by which it became leader; 0: it leads nobody. */
+  /** Identifies the response that made the client the leader, or 0 if it is not the leader. */
   leads: number
   members: ReadonlyArray<string>
   metadata: number
   next: "join" | "sync" | "heartbeat"
   assignment: string
-  /** Its one request under way, or -1. */
+  /** The client's request in flight, or -1. */
   ticket: number
   beatAt: number
 }
@@ -47,7 +47,7 @@ const CLIENTS = 6
 const SESSION_MS = 10_000
 const REBALANCE_MS = 30_000
 const BEAT_MS = 3_000
-/** A first join phase that is extended, the session of a leader that died in it, and one more rebalance. */
+/** Covers an extended first join phase, the session of a leader that failed during it, and one more rebalance. */
 const SETTLED_MS_MAX = REBALANCE_MS + SESSION_MS + REBALANCE_MS
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
@@ -99,7 +99,7 @@ class World {
     for (const client of this.clients) if (client.ticket < 0) this.ask(client, this.#command(client, "proceed"))
   }
 
-  /** Time passes; what expires meanwhile is committed at once. */
+  /** Advances time. Expirations are committed immediately. */
   pass(ms: number): void {
     const until = this.now + ms
     for (
@@ -133,7 +133,7 @@ class World {
     for (const decision of held) this.#take(decision)
   }
 
-  /** Everybody does what a client does, until all are members of one generation. Returns how long that took. */
+  /** Runs all clients until they are members of one generation. Returns how long that took. */
   settle(): number {
     const began = this.now
     while (!this.#settled()) {
@@ -207,7 +207,7 @@ class World {
   }
 
   #sync(client: Client): GroupCommand {
-    // Whose it is, of which generation, and by which leadership: a generation's number may come twice around a crash.
+    // Identifies the member, the generation and the leadership, because a generation number can repeat after a crash.
     const share = `${client.generation} ${client.leads}`
     const assignments =
       client.leads === 0
@@ -290,7 +290,7 @@ class World {
       if (member.syncTicket >= 0) expect(group.state).toBe("CompletingRebalance")
     }
     expect(shares.size, "all shares are of one leadership").toBeLessThanOrEqual(1)
-    // A share of the generation before is shown until there is a new one.
+    // The previous generation's assignment is shown until there is a new one.
     for (const share of shares) {
       const generation = Number(share.split(" ")[0])
       if (group.state === "Stable") expect(generation).toBe(group.generation)

@@ -1,9 +1,10 @@
 /**
- * Runs a text scenario against a group machine and prints what it does.
+ * Runs a text scenario against a group state machine and prints what it does.
  *
- * A file is a list of blocks: command lines, `----`, the trace, an empty line. Lines that begin with `#` are remarks.
- * Client names are client ids; a client remembers the member id and generation that it was given. Time moves by `tick`
- * only. Records are committed after each command, unless `hold` puts them off until `commit` or `fail CODE`.
+ * A file is a list of blocks: command lines, `----`, the trace and an empty line. Lines that start with `#` are
+ * comments. Client names are client ids, and a client remembers the member id and generation that it was given. Only
+ * `tick` advances time. Records are committed after each command, unless `hold` defers them until `commit` or `fail
+ * CODE`.
  */
 import type { GroupCommand, GroupResult, JoinCommand } from "../../src/group/Commands.ts"
 import { defaultGroupConfig, type GroupConfig } from "../../src/group/GroupConfig.ts"
@@ -16,7 +17,7 @@ import { shownAssignment, shownMetadata } from "./Show.ts"
 const ZERO = "AAAAAAAAAAAAAAAAAAAAAA"
 const utf8 = new TextEncoder()
 
-/** `@t+u`: what a consumer that is subscribed to t and u says. */
+/** `@t+u` is the metadata of a consumer that subscribes to t and u. */
 const subscription = (metadata: string): Uint8Array => {
   const topics = metadata.slice(1).split("+")
   const bytes = [0, 0, 0, 0, 0, topics.length]
@@ -28,7 +29,7 @@ interface Client {
   memberId: string
   generation: number
   instance: string | null
-  /** What it said when it last joined; it says it again. */
+  /** The fields of its last join, which it sends again. */
   readonly said: Map<string, string>
 }
 

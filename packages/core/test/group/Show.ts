@@ -1,4 +1,4 @@
-/** Records and answers of the group machine as the lines of a scenario's trace. */
+/** Formats the group state machine's records and responses as lines of a scenario's trace. */
 import type { GroupResult } from "../../src/group/Commands.ts"
 import {
   type ConsumerRecord,
@@ -18,7 +18,7 @@ const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 /** Binary metadata is not shown. */
 export const shownMetadata = (metadata: Uint8Array): string => (metadata[0] === 0 ? "…" : text(metadata))
 
-/** Assignments are text in most scenarios, and those of consumers where the server makes them. */
+/** Assignments are text in most scenarios, and in the consumer format if the server computes them. */
 export const shownAssignment = (assignment: Uint8Array): string => {
   if (assignment[0] !== 0) return text(assignment)
   const { assignedPartitions } = decodeVersionedLenient(ConsumerProtocolAssignment, assignment)
@@ -108,7 +108,7 @@ const showConsumerRecord = (record: ConsumerRecord): string => {
   }
 }
 
-/** Topic ids of scenarios are the names, filled up with A, the zero of their alphabet. */
+/** A scenario's topic id is the topic name padded with A, which is zero in base64. */
 export const topicOf = (topicId: string): string => topicId.replace(/A*$/, "")
 
 const list = (topics: Iterable<readonly [string, Iterable<number | string>]>): string => {
@@ -121,7 +121,7 @@ export const showOwned = (owned: ReadonlyArray<TopicPartitions>): string =>
 
 export const showPartitions = (partitions: Partitions): string => list(partitions)
 
-/** Each partition with the epoch at which it was given. */
+/** Formats each partition with the epoch at which it was assigned. */
 export const showEpochs = (partitions: EpochPartitions): string =>
   list(
     Array.from(partitions, ([topicId, epochs]) => [

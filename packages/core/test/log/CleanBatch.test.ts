@@ -1,5 +1,6 @@
 /**
- * One pass over a log in memory, held against a plain map of the newest records; and the fields of the batches that it leaves.
+ * Compares one cleaning pass over an in-memory log with a plain map of the newest records, and checks the fields of the
+ * resulting batches.
  */
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -163,7 +164,7 @@ describe("cleanBatch", () => {
       expect(shown(recordsOf(marked))).toEqual(shown(recordsOf(old)))
       const early = cleanBatch(marked, 0, rules({ nowMillis: 59_999 }))
       expect(early).toEqual({ _tag: "Kept", deleteHorizonMillis: 60_000 })
-      // A replica that was away since before offset 5 would keep an older "a".
+      // A replica that has been down since before offset 5 would keep an older "a".
       expect(cleanBatch(marked, 0, rules({ nowMillis: 60_000, heldByAll: 5 }))).toEqual(early)
       const late = cleanBatch(marked, 0, rules({ nowMillis: 60_000, heldByAll: 6 }))
       expect(late).toMatchObject({ deleteHorizonMillis: NO_HORIZON })
@@ -224,7 +225,7 @@ describe("fillerBatch", () => {
   })
 })
 
-/** Cleans a whole log: what a server does with files, without the files. */
+/** Cleans a whole log as the server does, but in memory. */
 const cleanLog = (log: ReadonlyArray<Uint8Array>, more: Partial<CleanRules>): Array<Uint8Array> => {
   const left: Array<Uint8Array> = []
   for (const one of log) {
@@ -267,7 +268,7 @@ describe("a log of random batches", () => {
         const found = log.flatMap((one) => shown(recordsOf(one)).map((r) => JSON.stringify(r)))
         const values = found.filter((one) => JSON.parse(one)[3] !== null)
         expect(values.sort()).toEqual([...newest.values()].sort())
-        // Every tombstone that is left is the newest word on its key.
+        // Every remaining tombstone is the newest record for its key.
         for (const one of found) if (JSON.parse(one)[3] === null) expect([...deleted.values()]).toContain(one)
         // Offsets rise, and batches do not overlap.
         let end = 0
@@ -299,7 +300,7 @@ describe("the steps of a large batch", () => {
       next = steps.next(next.value && answerTo(next.value, { compress, decompress }))
     }
     expect(asked).toEqual(["decompress", "compress"])
-    // Looking at each record, and writing each anew with another base time.
+    // Reads each record, and rewrites each with a different base timestamp.
     expect(pauses).toBeGreaterThan((2 * 9_500) / 150)
     expect(recordsOf((next.value as { bytes: Uint8Array }).bytes)).toHaveLength(9_500)
   })

@@ -1,6 +1,6 @@
 /**
- * A log of transactions under compaction, pass after pass: a reader of committed records sees the same newest values as before, whoever
- * reads the log from its beginning finds every transaction ended, and in time nothing is left of those that are over.
+ * Repeated compaction of a transactional log. A read_committed consumer sees the same newest values as before, a reader
+ * from the start finds every transaction ended, and completed transactions eventually leave no trace.
  */
 import { type CleanRules, cleanBatch, gatherKeys } from "@chronik-effect/core/log/CleanBatch.ts"
 import { runWhole } from "@chronik-effect/core/log/CleanSteps.ts"
@@ -26,7 +26,7 @@ class Log {
   batches: ReadonlyArray<Uint8Array> = []
   endOffset = 0
   now = 1
-  /** Up to where the log is clean, and what a checkpoint says of it. */
+  /** The offset up to which the log is clean, and the checkpointed state. */
   cleanedTo = 0
   notedTo = 0
   producers = new ProducerState(() => 1e12)
@@ -52,7 +52,7 @@ class Log {
     this.append(buildBatch([{ key: utf8(key), value: utf8(`${this.endOffset}`), timestamp: this.now }], options))
   }
 
-  /** As the second generation ends: with the next epoch. */
+  /** Ends with the next epoch, as in transactions v2. */
   end(producerId: number, committed: boolean): void {
     const producerEpoch = (this.#epochs.get(producerId) ?? 0) + 1
     this.#epochs.set(producerId, producerEpoch)
@@ -60,7 +60,7 @@ class Log {
     this.append(buildMarkerBatch({ producerId, producerEpoch, committed, coordinatorEpoch: 1, timestamp: this.now }))
   }
 
-  /** A whole pass up to the first open transaction, or one for what has had its time only. */
+  /** Runs a full pass up to the first open transaction, or a pass that only removes expired entries. */
   clean(fromStart: boolean): void {
     const unstable = this.producers.transactions.firstUnstable(this.endOffset)
     const endOffset = unstable < 0 ? this.endOffset : unstable
@@ -94,7 +94,7 @@ class Log {
     this.#snapshot = { endOffset: this.endOffset, transactions: this.producers.transactions.encode() }
   }
 
-  /** A start from the last snapshot, which may be older than what the checkpoint notes. */
+  /** Restarts from the last snapshot, which may be older than the checkpoint. */
   crash(): void {
     const { endOffset, transactions } = this.#snapshot
     const { producers } = this
@@ -108,7 +108,9 @@ class Log {
     this.cleanedTo = this.notedTo
   }
 
-  /** Newest value of each key, as a client makes them out of the log and what it is told of aborted transactions. */
+  /**
+   * Returns the newest value of each key, as a client computes it from the log and the list of aborted transactions.
+   */
   committed(producers = this.producers): ReadonlyMap<string, string> {
     const told = [...producers.transactions.abortedBetween(0, this.endOffset)]
     const unstable = producers.transactions.firstUnstable(this.endOffset)
@@ -129,7 +131,7 @@ class Log {
     return newest
   }
 
-  /** The state of somebody who has the log and nothing else. */
+  /** The state of a replica that has only the log. */
   reread(): ProducerState {
     const fresh = new ProducerState(() => 1e12)
     for (const batch of this.batches) fresh.appended(batch, 0, RecordBatch.baseOffset(batch, 0), this.now)
@@ -202,7 +204,7 @@ test("of a thousand transactions as many batches are left as keys and producers 
     log.clean(true)
     log.notedTo = log.cleanedTo
   }
-  // Four records with their markers, and what tells the newest epoch of each producer.
+  // Four records with their markers, and the batches that preserve each producer's newest epoch.
   expect(log.batches.length).toBeLessThanOrEqual(4 * 2 + 2 * 2)
   expect(log.committed().size).toBe(4)
 })

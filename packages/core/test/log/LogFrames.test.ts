@@ -20,7 +20,7 @@ describe("LogFrames", () => {
 
     writeOffsetFrame(bytes, 4, 5)
     expect(readOffsetFrame(bytes, 4)).toBe(5)
-    // What lies behind the frame is not read.
+    // Bytes after the WAL record are not read.
     expect(readPointFrameEpoch(bytes, 4, OFFSET_FRAME_BYTES)).toBe(-1)
   })
 

@@ -52,7 +52,7 @@ describe("LogIndex", () => {
         let model: Array<Entry> = []
         let offset = origin
         let address = origin + 17
-        // The WAL part of a partition spans less than 4 GiB: what is further back goes to files before.
+        // A partition's data in the WAL spans less than 4 GiB, because older data is flushed to segment files first.
         const makeRoomAt = (next: number): void => {
           const drop = model.findLastIndex((one) => next - one.address >= 2 ** 32) + 1
           index.dropFirst(drop)

@@ -76,7 +76,7 @@ describe("OffsetMap", () => {
         fingerprint(bytes, 0, bytes.length, 5, into)
         seen.forEach((words, lane) => void words.add(into[lane]!))
       }
-      // 1.2 pairs are expected among so many words of 32 bits.
+      // 1.2 collisions are expected among this many 32-bit words.
       for (const words of seen) expect(count - words.size, name).toBeLessThan(10)
     }
   })

@@ -1,4 +1,4 @@
-/** The state of producers after a cut, against that of a replica which never had what was cut. */
+/** Compares the producer state after a truncation with the state of a replica that never had the truncated records. */
 import { readInt32, readInt64, writeInt32 } from "@chronik-effect/core/base/Bytes.ts"
 import { MARKS_REMEMBERED } from "@chronik-effect/core/log/ProducerMarks.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"

@@ -131,7 +131,7 @@ describe("ProducerState", () => {
     expect(state.check(batch(0, 0, 1, 1), 0, 10).duplicate).toEqual({ baseOffset: 0, endOffset: 1 })
     expect(state.check(batch(0, 1, 1, 1), 0, 10).errorCode).toBe(ErrorCode.NONE)
     expect(state.check(batch(-1, -1, 1, -1), 0, 10).errorCode).toBe(ErrorCode.NONE)
-    // What is in the log is followed, also beyond it.
+    // Batches in the log are tracked even beyond the limit.
     state.appended(batch(0, 0, 1, 3), 0, 2, 0)
     expect(state.size).toBe(3)
     other.expire(1000)

@@ -11,7 +11,7 @@ const LIMITS: RollLimits = {
   maxCompactionLagMs: Number.MAX_SAFE_INTEGER
 }
 
-/** Batches of one record and 100 bytes with these timestamps; answers where segments begin. */
+/** Appends 100-byte batches of one record with these timestamps, and returns where segments start. */
 const bases = (timestamps: ReadonlyArray<number>, limits: Partial<RollLimits> = {}, now = (i: number) => i) => {
   const rolls = new SegmentRolls(1)
   timestamps.forEach((timestamp, i) => void rolls.add(i, i + 1, 100, timestamp, { ...LIMITS, ...limits }, now(i)))
@@ -21,7 +21,7 @@ const bases = (timestamps: ReadonlyArray<number>, limits: Partial<RollLimits> = 
 describe("SegmentRolls", () => {
   it("counts segment.ms from the largest timestamp of the segment's first batch, whatever comes between", () => {
     expect(bases([0, 50, 100, 101, 150, 201, 202])).toEqual([0, 3, 6])
-    // A clock that went back begins nothing; a record from the future does.
+    // A clock that goes backward does not roll a segment, but a record from the future does.
     expect(bases([1_000, 5, 10, 1_100, 9_999, 20])).toEqual([0, 4])
   })
 
@@ -55,7 +55,7 @@ describe("SegmentRolls", () => {
     expect(new Set(jitters).size).toBeGreaterThan(300)
     expect(jitters).toEqual(Array.from({ length: 1_000 }, (_, seed) => rollJitterMs(seed, 0, limits)))
     expect(rollJitterMs(7, 0, LIMITS)).toBe(0)
-    // Never more than segment.ms, or nothing would be left of it.
+    // The jitter never exceeds segment.ms, or no time would remain.
     expect(rollJitterMs(7, 5, { ...limits, segmentMs: 10 })).toBeLessThan(10)
     const rolls = new SegmentRolls(3)
     const edge = 1_000 - rollJitterMs(3, 0, limits)
@@ -72,7 +72,7 @@ describe("SegmentRolls", () => {
     expect([0, 5, 10, 20, 30].filter((offset) => rolls.beginsAt(offset))).toEqual([0, 10, 20])
     rolls.settledTo(15)
     expect(rolls.segments.map(({ baseOffset }) => baseOffset)).toEqual([10, 20])
-    // The next batch still belongs to the last one.
+    // The next batch still belongs to the last segment.
     rolls.settledTo(30)
     expect(rolls.segments.length).toBe(1)
     rolls.dropBelow(30)

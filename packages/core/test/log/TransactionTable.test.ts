@@ -1,5 +1,6 @@
 /**
- * The table against a plain reading of the same log: random transactions, commits, cuts, restarts from its encoded form and log starts.
+ * Compares the transaction table with a plain reading of the same log, under random transactions, commits, truncations,
+ * restarts from its encoded form and log start changes.
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
@@ -7,7 +8,7 @@ import { type AbortedTransaction, TransactionTable } from "../../src/log/Transac
 
 type Entry = { readonly producerId: number; readonly marker: "commit" | "abort" | undefined }
 
-/** What the log says, read from its beginning. */
+/** Computes the expected state by reading the log from its start. */
 const read = (log: ReadonlyArray<Entry>, highWatermark: number) => {
   const open = new Map<number, number>()
   const ended: Array<{ producerId: number; first: number; marker: number; committed: boolean }> = []
@@ -88,7 +89,7 @@ test("tells what a reading of the whole log tells", () => {
         const aborted = ended.filter((one) => !one.committed)
         const stable = firstUnstable === -1 ? highWatermark : Math.min(firstUnstable, highWatermark)
         for (let from = 0; from < stable; from += 3) {
-          // What is open may be told of or not: nobody reads that far.
+          // Open transactions may or may not be listed, because no consumer reads that far.
           const due = aborted.filter(({ first, marker }) => marker >= from && first < stable)
           expect(table.abortedBetween(from, stable).map(brief)).toEqual(
             due.sort((a, b) => a.first - b.first).map(({ producerId, first }) => `${producerId}@${first}`)

@@ -1,4 +1,4 @@
-/** Random commands over a small world, so that they meet each other: few names, nodes and topic ids. */
+/** Random commands over few names, nodes and topic ids, so that the commands interact. */
 import * as fc from "fast-check"
 import type { QuotaEntity } from "../../src/metadata/ClientQuotas.ts"
 import type { Command } from "../../src/metadata/Command.ts"
@@ -60,7 +60,7 @@ const quotaEntity: fc.Arbitrary<QuotaEntity> = fc.oneof(
   )
 )
 
-/** Few names, so that patterns meet. */
+/** Few names, so that patterns overlap. */
 export const acl = fc.record({
   resourceType: fc.constantFrom(2, 3, 4),
   patternType: fc.constantFrom(3, 4),

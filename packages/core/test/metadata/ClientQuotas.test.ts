@@ -12,7 +12,7 @@ const set = (entity: QuotaEntity, value: number | null, key = "producer_byte_rat
 })
 const client = { user: "u", clientId: "c", ip: "1.2.3.4" }
 
-/** Closest first, as Kafka looks. */
+/** Most specific first, which is Kafka's lookup order. */
 const PRECEDENCE: ReadonlyArray<QuotaEntity> = [
   [
     ["client-id", "c"],

@@ -117,7 +117,7 @@ describe("replay", () => {
       expect(apply(image, register(1, lost)).result).toEqual({ _tag: "Applied" })
       expect(apply(image, register(1, incarnationOf(9, random))).result).toEqual({ _tag: "Applied" })
     }
-    // A directory whose starts were counted without chance so far.
+    // A directory whose incarnations have so far been counted without a random part.
     expect(apply(replayAll([register(1, 8)]), register(1, incarnationOf(9, random))).result).toEqual({
       _tag: "Applied"
     })
@@ -144,7 +144,7 @@ describe("replay", () => {
     const refused = { _tag: "PartitionsChanged", refused: [[topicIdOf(0), 0]] }
     expect(apply(elected.image, op({ isr: [1] })).result).toEqual(refused)
     expect(apply(image, op({ expectedConfigVersion: 1 })).result).toEqual(refused)
-    // Neither an epoch that does not rise, nor a leader outside of the replica set.
+    // Rejects an epoch that does not increase, and a leader outside the replica set.
     expect(apply(image, op({ election: to(2, 0) })).result).toEqual(refused)
     expect(apply(image, op({ election: to(9, 1) })).result).toEqual(refused)
   })

@@ -122,7 +122,7 @@ describe("directories (rule 18)", () => {
       { node: 2, directoryId: "d2" },
       { node: 3, directoryId: "d3" }
     ])
-    // What was on the lost disk is in sync with nobody, whatever a leader said meanwhile.
+    // The replica on the lost disk is not in sync, whatever a leader reported in the meantime.
     expect(image.topic("t")!.partitions[0]!.isr).toEqual([1, 3])
     expect(apply(image, op({ isr: [1, 2, 3] })).isr).toEqual([1, 3])
     expect(apply(image, op({ replicas: [1, 3] })).directories).toEqual(["d1", "d3"])

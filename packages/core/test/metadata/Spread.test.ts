@@ -5,7 +5,7 @@ import { type PlacedPartition, type SpreadNode, spread } from "../../src/metadat
 
 const nodes = (count: number, rackOf: (node: number) => string | null = () => null): ReadonlyArray<SpreadNode> =>
   Array.from({ length: count }, (_, i) => ({ node: i + 1, rack: rackOf(i + 1) }))
-/** A topic as it is placed on this many nodes. */
+/** Returns a topic's placement on this many nodes. */
 const topic = (name: string, partitions: number, factor: number, on: number): ReadonlyArray<PlacedPartition> =>
   Array.from({ length: partitions }, (_, partition) => ({
     topic: name,
@@ -105,7 +105,7 @@ describe("spreading replicas", () => {
             new Set(of.map((n) => (n > there ? `away${n}` : rackOf(n)))).size
           expect(rackCount(replicas)).toBeGreaterThanOrEqual(rackCount(was))
         })
-        // Doing it again finds nothing: it has come to rest.
+        // A second run finds no further moves.
         expect(spread(list, placed)).toEqual([])
       })
     )

@@ -19,19 +19,19 @@ const registration = (node: number): Command => ({
   rack: null
 })
 
-/** Nodes that hear each other where one of them was told to reach the other. */
+/** Nodes that can communicate if one of them is configured to connect to the other. */
 class Street {
   readonly nodes = new Map<number, House>()
   image: MetadataImage = emptyImage("cluster")
   leader: number | undefined = 1
-  /** Takes part in the log, though the metadata has forgotten it. */
+  /** Whether the node takes part in the metadata log although it is unregistered. */
   remaining: number | undefined
 
   apply(...commands: ReadonlyArray<Command>): void {
     for (const command of commands) this.image = replay(this.image, command, this.image.offset).image
   }
 
-  /** Time passes for all, until nobody has anything to say. */
+  /** Advances time for all nodes until no more messages are sent. */
   pass(ms: number): void {
     for (const house of this.nodes.values()) {
       house.nowMs += ms
@@ -113,13 +113,13 @@ describe("the acquaintance of nodes", () => {
     const four = new House(street, 4, [3], false)
     for (let i = 0; i < 3; i++) street.pass(300)
     expect(four.reached).toEqual([1, 2, 3])
-    // The controller, and whoever was asked, can answer it.
+    // The controller and the contacted node can both respond to it.
     expect([1, 3].map((node) => street.nodes.get(node)?.reached)).toEqual([
       [2, 3, 4],
       [1, 2, 4]
     ])
     expect(new Set(four.verdicts)).toEqual(new Set(["unknown"]))
-    // The controller says it once, however often he knocks.
+    // The controller reports it once, however often the node retries.
     expect([1, 2, 3].flatMap((node) => street.nodes.get(node)!.strangers)).toEqual([4])
   })
 

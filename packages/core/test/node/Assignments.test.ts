@@ -26,7 +26,7 @@ it("a partition is not asked for more replicas in sync than it has or is on its 
     assignmentOf(emptyImage("c"), partition, SELF, MIN_IN_SYNC).minInSync
   expect(minInSyncOf(partitionOf([1]))).toBe(1)
   expect(minInSyncOf(partitionOf([1, 2, 3]))).toBe(2)
-  // The disk of node 2 was lost: its replica has gone, and comes back as a new one.
+  // Node 2 lost its disk, so its replica is removed and added again as a new one.
   expect(minInSyncOf(partitionOf([1], { target: [1, 2] }))).toBe(2)
   expect(minInSyncOf(partitionOf([1, 2], { target: [1, 2], adding: [2] }))).toBe(2)
 })

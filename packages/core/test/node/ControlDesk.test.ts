@@ -12,7 +12,7 @@ const SELF = { node: 1, directoryId: "d1" }
 const REGISTRATION = { endpoints: [], rack: null }
 const REGISTER: RegisterNode = { _tag: "RegisterNode", nodeId: 1, incarnation: 7, directoryId: "d1", ...REGISTRATION }
 
-/** A node that leads the metadata log, with a network to itself. */
+/** A node that leads the metadata log, with a loopback network. */
 const makeLeader = () => {
   const world = { nowMs: 1_000, confirmedMs: 1_000, image: replay(emptyImage("c"), REGISTER, 0).image }
   const told: Array<ControlMessage> = []
@@ -50,7 +50,7 @@ const makeLeader = () => {
     registration: REGISTRATION
   })
   desk.termOpened(world.image)
-  /** Time passes, and whatever the node says to itself arrives. */
+  /** Advances time and delivers the node's messages to itself. */
   const pass = (ms: number) => {
     world.nowMs += ms
     desk.tick()

@@ -4,7 +4,7 @@ import { ControllerContact } from "../../src/node/ControllerContact.ts"
 const SESSION_MS = 600
 const DOUBT_MS = 200
 
-/** In touch at 1,000 ms, with the metadata up to 50. */
+/** In contact at 1,000 ms, with metadata up to offset 50. */
 const inTouch = (): ControllerContact => {
   const contact = new ControllerContact(SESSION_MS, DOUBT_MS, 0)
   contact.answered(1_000, 1_000, 50)
@@ -30,7 +30,7 @@ describe("a node's contact with the controller", () => {
     const contact = inTouch()
     expect(contact.isDoubtful(1_000 + DOUBT_MS, 50)).toBe(false)
     expect(contact.isDoubtful(1_001 + DOUBT_MS, 50)).toBe(true)
-    // Back, and without the decisions that it has missed.
+    // Reconnected, but still without the decisions that it missed.
     contact.answered(9_000, 8_990, 70)
     expect(contact.isDoubtful(9_000, 50)).toBe(true)
     expect(contact.isDoubtful(9_000, 70)).toBe(false)

@@ -13,7 +13,7 @@ import type { ReplicaWrite } from "../../src/replication/Output.ts"
 
 type Message = ReplicaMessage<string>
 
-/** A log in memory that is durable at once. */
+/** An in-memory log whose writes are durable immediately. */
 class Shell implements ReplicaShell<string> {
   readonly batches: Array<Batch<string>> = []
   highWatermark = 0

@@ -3,12 +3,12 @@ import { FLIGHTS_MAX, Flights, WAIT_MS_MAX } from "../../src/node/Flights.ts"
 
 const end = (offset: number) => ({ epoch: 0, offset })
 
-/** Flights to node 2, of one log that node 2 has confirmed up to `confirmed`. */
+/** In-flight requests to node 2, for one log that node 2 has confirmed up to `confirmed`. */
 class Sender {
   confirmed = 0
   readonly flights = new Flights<string>((_sender, _peer, { offset }) => this.confirmed < offset)
 
-  /** One flight with records up to `offset`, if one may leave. */
+  /** Sends one request with records up to `offset`, if the window allows it. */
   send(nowMs: number, offset: number): boolean {
     if (!this.flights.mayLeave(nowMs, 2)) return false
     this.flights.sent(2, "log", end(offset))
@@ -24,7 +24,7 @@ it("sends at once to who has nothing on the way, and gathers while flights are u
   sender.confirmed = 1
   expect(sender.send(0, 10)).toBe(true)
   expect(sender.send(0, 11)).toBe(false)
-  // Another peer's disk is another matter.
+  // Each peer has its own window.
   expect(sender.flights.mayLeave(0, 3)).toBe(true)
 })
 

@@ -22,7 +22,7 @@ const EMPTY_LOG: ReplicaShell<never> = {
   dropped: nobody
 }
 
-/** Node 1, which leads all partitions; `ask`: it sends node 2 a frame of that one. */
+/** Node 1, which leads all partitions. `ask` makes it send node 2 an append request for one partition. */
 const leaderOfAll = (ask: (partition: number) => void, reaches = () => true) => {
   const partitions = Array.from({ length: PARTITIONS }, () => ({ replicas: [1, 2], isr: [1, 2], leader: 1 }))
   const commands: ReadonlyArray<Command> = [
@@ -114,7 +114,7 @@ it("a new controller hears of half an election with the first heartbeat, however
   while (hosting.pump());
   hosting.promise("t".repeat(22), partition, 1, nobody)
   while (hosting.pump());
-  // The controller that has asked for the promise is told all there is.
+  // The controller that requested the promise gets a full report.
   for (let heartbeat = 0; heartbeat < 10; heartbeat++) hosting.reports()
   hosting.reportAll()
   expect(hosting.reports()).toContainEqual(

@@ -38,7 +38,10 @@ const imageOf = (commands: ReadonlyArray<Command>): MetadataImage =>
     emptyImage("c")
   )
 
-/** The leader sends its history as a snapshot in two chunks. `epoch`: the newest in each partition log of this node. */
+/**
+ * The leader sends its history as a snapshot in two chunks. `epoch` is the newest epoch in each of this node's
+ * partition logs.
+ */
 const verdictOf = (own: ReadonlyArray<Command>, theirs: ReadonlyArray<Command>, epoch: number) => {
   const history = new KnownHistory({
     image: () => imageOf(own),

@@ -10,12 +10,12 @@ import type { ControlMessage, OperatorOrder } from "../../src/peer/PeerMessage.t
 
 const REASSIGN = { _tag: "Reassign", topicId: "T", partition: 0, target: [2, 3] } as const
 
-/** Two nodes with a controller each, of which one leads the metadata log that both follow. */
+/** Two nodes with one controller each. One node leads the metadata log, and both apply it. */
 class Cluster {
   nowMs = 0
   image = emptyImage("c")
   leader: number | undefined
-  /** Messages between the nodes are lost. */
+  /** Whether messages between the nodes are lost. */
   cut = false
   readonly controllers = [1, 2].map(() => new Controller(defaultControllerOptions, new Prng(1)))
   readonly orders = this.controllers.map((controller, i) => {
@@ -62,7 +62,7 @@ class Cluster {
     for (const orders of this.orders) orders.followed()
   }
 
-  /** The controller has its turn, and what it wants written is committed. */
+  /** Runs the controller and commits its proposals. */
   commit(): void {
     const controller = this.controllers[this.leader! - 1]!
     for (let ready = controller.ready(); ready !== undefined; ready = controller.ready()) {
@@ -98,7 +98,7 @@ describe("Orders", () => {
     cluster.lead(1)
     order(2)
     expect(answers).toEqual([])
-    // It ends before it has written anything.
+    // The controller stops before it has written anything.
     cluster.lead(2)
     expect(answers).toEqual([])
     cluster.wait(100)

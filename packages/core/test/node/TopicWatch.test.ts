@@ -21,7 +21,7 @@ const TOPIC: Command = {
   partitions: [1, 2].map((leader) => ({ replicas: [leader, 3 - leader], isr: [1, 2], leader })),
   configs: []
 }
-/** Node 1 takes over what node 2 led. */
+/** Node 1 takes over the partitions that node 2 led. */
 const ELECTION: Command = {
   _tag: "PartitionOps",
   ops: [
@@ -41,7 +41,7 @@ const ELECTION: Command = {
 
 type Sent = Parameters<NodeHost["tell"]>[1]
 
-/** Two nodes whose images and replicas the test moves by hand. */
+/** Two nodes whose metadata images and replicas the test controls. */
 class Node {
   image: MetadataImage = emptyImage("cluster")
   leads = true

@@ -5,7 +5,7 @@ import type { Configuration, Member } from "../../src/raft/Entry.ts"
 const member = (node: number, directoryId = `d${node}`): Member => ({ node, directoryId })
 const [ONE, TWO, THREE] = [member(1), member(2), member(3)]
 
-/** Every change that the plan asks for, applied in turn. */
+/** Applies every change that the plan requests, in order. */
 const changes = (
   start: Configuration,
   present: ReadonlyArray<Member>,

@@ -63,7 +63,7 @@ const decode = (bytes: Uint8Array, start: number, end: number): Array<Message> =
   return came
 }
 
-/** All of one node, for one other. */
+/** Messages from one node to one other node. */
 const flight = fc
   .tuple(fc.array(message, { minLength: 1, maxLength: 4 }), id, id)
   .map(([messages, from, to]) => messages.map((one) => ({ ...one, from, to })))
@@ -97,7 +97,7 @@ describe("messages between replicas", () => {
         const ends = new Writer()
         encodeReplicaEnds(ends, value)
         const end = Math.floor(encoded.length * share)
-        // Nobody's message but whole ends are nothing said.
+        // A header that is complete but has no messages decodes to nothing.
         if (end === ends.length) return
         expect(() => decode(encoded, 0, end)).toThrow(ProtocolError)
       })

@@ -1,8 +1,8 @@
 /**
- * Real bytes: what kcat, kafkajs, @platformatic/kafka and Java clients sent, and what Apache Kafka 4.3.1 answered to
- * them and to our own codec. Each must be understood to its last byte, and come out of our encoder unchanged.
+ * Real bytes: requests from kcat, kafkajs, @platformatic/kafka and Java clients, and Apache Kafka 4.3.1's responses to
+ * them and to our own codec. Each must decode to its last byte and encode to the same bytes.
  *
- * Made by test/conformance/recordGolden.ts.
+ * Recorded by test/conformance/recordGolden.ts.
  */
 import { readdirSync, readFileSync } from "node:fs"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"

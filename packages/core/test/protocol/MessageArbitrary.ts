@@ -1,4 +1,4 @@
-/** Random values of any message in any version, and what their decoded form must be. */
+/** Generates random values of any message in any version, with their expected decoded form. */
 import {
   type Field,
   type Fields,

@@ -13,7 +13,7 @@ import { completed, valueArbitrary } from "./MessageArbitrary.ts"
 const RUNS = 25
 const writer = new Writer()
 
-/** Result of a decoder as data, so that two decoders can be compared on bytes that are wrong, too. */
+/** Returns a decoder's result as data, so that two decoders can also be compared on invalid bytes. */
 const outcome = (decode: (reader: Reader) => unknown, bytes: Uint8Array): unknown => {
   const reader = new Reader(bytes)
   try {

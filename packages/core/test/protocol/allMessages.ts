@@ -1,4 +1,4 @@
-/** Every message that the codec speaks, found through the tables and modules rather than by a list of its own. */
+/** Every message that the codec supports, discovered from the tables and modules so that no list needs maintaining. */
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { type Message, OPEN } from "@chronik-effect/core/protocol/Descriptor.ts"
 import * as consumerGroup from "@chronik-effect/core/protocol/records/ConsumerGroupRecords.ts"

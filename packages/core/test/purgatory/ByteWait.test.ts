@@ -4,7 +4,7 @@ import { ByteWait, ReadableBytes } from "../../src/purgatory/ByteWait.ts"
 
 afterEach(() => void vi.restoreAllMocks())
 
-/** Waits for `missing` bytes with `rooms[i]` at most from `places[i]`. */
+/** Waits for `missing` bytes, counting at most `rooms[i]` from `places[i]`. */
 const parked = (places: ReadonlyArray<ReadableBytes>, missing: number, rooms: ReadonlyArray<number>) => {
   const reader = {
     woken: 0,

@@ -38,7 +38,10 @@ describe("TokenBucket", () => {
   })
 })
 
-/** What Kafka 4.3 answered to the same requests: a quota of 5,000 B/s with its default windows, 10 seconds to be used at once. */
+/**
+ * Kafka 4.3's responses to the same requests, with a quota of 5,000 B/s and the default windows, which allow a burst of
+ * 10 seconds' worth.
+ */
 it("tells the pauses that Kafka tells", () => {
   const bucket = new TokenBucket(5000, 50_000, 0)
   bucket.take(50_130, 0)
@@ -65,10 +68,10 @@ it("holds a producer at 1 MB/s within a tenth over five windows of 11 seconds, w
     const send = () => {
       bucket.take(bytes, now)
       sent += bytes
-      // The pause, and a little for the request itself.
+      // The throttle time, plus a little for the request itself.
       now += bucket.throttleMs(now) + 0.2
     }
-    // What an idle client may use at once is not its rate.
+    // An idle client's burst does not count toward its rate.
     while (bucket.throttleMs(now) === 0 && sent < 20 * MB) send()
     const [from, before] = [now, sent]
     while (now < from + 5 * 11_000) send()

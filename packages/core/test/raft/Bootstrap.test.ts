@@ -97,7 +97,7 @@ describe("the first election of a start", () => {
     expect(asking(1)).toEqual([])
     expect(asking(2, 3)).toEqual([2])
     expect(asking(1, 2, 3)).toEqual([1])
-    // A learner, or a node that has not been taken in yet, is no voter whoever is here.
+    // A learner, or a node that has not been added yet, is never a voter, whichever peers are present.
     expect(asking(9, 1)).toEqual([])
   })
 })

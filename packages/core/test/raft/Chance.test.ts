@@ -14,7 +14,7 @@ test("random runs break no rule and come to rest once healed", () => {
     }
     for (const [state, count] of chance.world.seen) seen.set(state, (seen.get(state) ?? 0) + count)
   }
-  // An idle world finds nothing: each of these has to have happened.
+  // An idle run finds no bugs, so each of these events must have occurred.
   for (const state of ["leader", "crash", "wipe", "appliedSnapshot", "Lost", "read", "leaseRead", "TimeoutNow"]) {
     expect(seen.get(state) ?? 0, state).toBeGreaterThan(0)
   }
@@ -23,7 +23,7 @@ test("random runs break no rule and come to rest once healed", () => {
   }
 })
 
-/** 418: chunks of a snapshot that appends had overtaken were kept until the next term. */
+/** Regression seed: chunks of a snapshot that appends have overtaken must not be kept until the next term. */
 const KEPT = [418]
 
 for (const seed of KEPT) {

@@ -1,4 +1,4 @@
-/** Random runs of a small cluster: chance moves it, `World` checks it, then it is healed and must come to rest. */
+/** Random runs of a small cluster. Random steps drive it and `World` checks it. Then it is healed and must converge. */
 import { Prng } from "../../src/base/Prng.ts"
 import type { Member } from "../../src/raft/Entry.ts"
 import type { MembershipChange } from "../../src/raft/Raft.ts"
@@ -17,7 +17,9 @@ interface Weights {
   readonly change: number
   readonly wipe: number
   readonly snapshot: number
-  /** How fast clocks run compared with messages: slow ones let leaders live, fast ones keep elections going. */
+  /**
+   * The speed of clocks relative to messages. Slow clocks keep leaders stable, and fast ones cause frequent elections.
+   */
   readonly paceMs: number
 }
 
@@ -49,7 +51,7 @@ export class Chance {
   readonly #weights: Weights
   readonly #size: number
   #ticket = 0
-  /** Links that lose everything. */
+  /** Links that drop every message. */
   readonly #cut = new Set<string>()
 
   constructor(seed: number) {
@@ -60,7 +62,7 @@ export class Chance {
     this.#size = random.pick([1, 2, 3, 3, 3, 5])
     const spare = this.#weights.change > 0 ? 2 : 0
     const first = voters(Array.from({ length: this.#size }, (_, at) => at + 1))
-    // All begin with the same configuration, or one does and the others hear of it.
+    // Either all nodes start with the same configuration, or one does and the others learn it.
     const byOne = random.chance(0.5)
     for (let id = 1; id <= this.#size; id++) this.world.add(id, byOne && id > 1 ? undefined : first)
     for (let id = this.#size + 1; id <= this.#size + spare; id++) this.world.add(id)
@@ -115,7 +117,7 @@ export class Chance {
     world.count("crash")
     const voterCount = node.raft!.configuration.voters.length
     world.crash(node, this.#random.between(0, node.writes.length))
-    // A wiped voter stays in the denominator: with more than one of them nothing would ever be elected again.
+    // A wiped voter still counts toward the quorum size, so with more than one, no leader could be elected again.
     const first = [...world.nodes.values()].slice(0, this.#size)
     const isKnown = first.every((one) => one === node || (one.raft?.configuration.voters.length ?? 0) > 0)
     if (
@@ -138,7 +140,7 @@ export class Chance {
     let member: Member = promotes ? random.pick(learners) : random.pick([...this.world.nodes.values()]).member
     const _tag: MembershipChange["_tag"] = promotes ? "PromoteLearner" : random.pick(["AddLearner", "RemoveMember"])
     const ticket = ++this.#ticket
-    // Of those that are left a majority must be alive in the end: once a disk is lost only its old name may go.
+    // A majority of the remaining voters must survive, so after a disk loss only the lost member may be removed.
     if (_tag === "RemoveMember") {
       const { configuration } = node.raft!
       const dead = configuration.voters.filter(
@@ -180,7 +182,7 @@ export class Chance {
     }
   }
 
-  /** Everybody up, everything arrives: a leader, one log, every proposal ended. */
+  /** Starts all nodes and delivers all messages. Expects one leader, one log and a result for every proposal. */
   #heal(): void {
     const { world } = this
     this.#cut.clear()

@@ -24,7 +24,7 @@ test("rule 3: a frame moves the commit index over what it verifies itself, not o
   world.deliver(frame)
   world.persist(node)
   expect(node.raft!.lastIndex).toBe(3)
-  // Of the next term's leader only entry 1 is known to agree; it has committed up to 3.
+  // Only entry 1 is known to match the next term's leader, which has committed up to 3.
   const other = { ...frame, from: { node: 3, directoryId: "a" }, term: 2 }
   world.deliver({ ...other, previousIndex: 1, previousTerm: 1, entries: [], commit: 3 })
   expect(node.raft!.commitIndex).toBe(1)

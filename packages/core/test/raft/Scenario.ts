@@ -1,18 +1,19 @@
 /**
- * Runs a text scenario against a small world of participants and prints what they do.
+ * Runs a text scenario against a small Raft cluster and prints what the participants do.
  *
- * A file is a list of blocks: command lines, `----`, the trace, an empty line. Lines that begin with `#` are remarks. Nothing moves
- * by itself. A node is its number; one with a new disk is `3b`, then `3c`. An entry is index/term=content.
+ * A file is a list of blocks: command lines, `----`, the trace and an empty line. Lines that start with `#` are
+ * comments. Nothing happens without a command. A node is named by its number, and after disk replacements `3b`, then
+ * `3c`. An entry is index/term=content.
  *
  * ```
  * nodes 3 [spare=4,5] [lease=on] [option=value …]   voters 1 to 3; spare nodes are up but in no configuration
- *       [begins=1]                                  only this one was given the configuration; the others join
+ *         [begins=1]                                only this node has the configuration; the others join
  * campaign N            tick N +MS        tick all +MS       disconnect N M      N loses its connection to M
  * persist N [COUNT]     deliver A B [COUNT|last] [keep]    drop A B | drop all | drop N
- * settle N N …          delivers and persists among these until nothing moves; messages are not printed
+ * settle N N …          delivers and persists among these nodes until nothing changes; messages are not printed
  * propose N TEXT …      read N            lease N           change N add|promote|remove M
  * transfer N M          crash N [KEPT]    restart N         wipe N        snapshot N
- * show [N …]            messages are printed when they leave, unless `quiet`; `loud` again
+ * show [N …]            messages are printed when they are sent; `quiet` turns that off and `loud` on
  * ```
  */
 import type { Message } from "../../src/raft/Message.ts"

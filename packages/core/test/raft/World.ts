@@ -1,9 +1,9 @@
 /**
- * A few participants with disks, a state machine each and a network in one place, moved by hand or by chance.
+ * A few Raft participants with disks, state machines and a shared network, driven by a script or at random.
  *
- * Nothing happens by itself: a message waits in its link until it is delivered or dropped, a write until it is persisted, a
- * clock until it is moved. What a participant applies, whom it elects and what it acknowledges is checked against all others at
- * each step; a broken rule throws.
+ * Nothing happens on its own: a message waits in its link until it is delivered or dropped, a write waits until it is
+ * persisted, and a clock waits until it is advanced. At each step, a participant's applied entries, votes and
+ * acknowledgments are checked against all others. A violation throws.
  */
 import { utf8Bytes, utf8Text } from "../../src/base/Bytes.ts"
 import { Prng } from "../../src/base/Prng.ts"
@@ -51,7 +51,7 @@ export class Node {
   state: Array<string> = []
   appliedIndex = 0
   role = "follower"
-  /** For reads: what was acknowledged anywhere when the read was asked. */
+  /** For each read, what had been acknowledged anywhere when the read was requested. */
   readonly reading = new Map<number, number>()
 
   constructor(id: number, bootstrap: Configuration) {
@@ -83,7 +83,7 @@ export class World {
   readonly random: Prng
   readonly trace: Trace
   readonly fates = new Map<number, string>()
-  /** By index, what any participant ever applied: (term, content). */
+  /** The (term, content) that any participant has applied at each index. */
   readonly committed: Array<string> = []
   readonly leaders = new Map<number, number>()
   /** Called for each message that leaves a participant. */
@@ -130,14 +130,14 @@ export class World {
     this.pump(node)
   }
 
-  /** Writes under way are lost but for the first `kept`. */
+  /** Crashes the node. Only the first `kept` pending writes survive. */
   crash(node: Node, kept = 0): void {
     for (const write of node.writes.splice(0).slice(0, kept)) node.store(write)
     node.raft = undefined
     node.reading.clear()
   }
 
-  /** The node comes back with an empty disk: another participant. */
+  /** Restarts the node with an empty disk, which makes it a different participant. */
   wipe(node: Node): void {
     this.crash(node)
     node.member = { node: node.id, directoryId: String.fromCharCode(node.member.directoryId.charCodeAt(0) + 1) }
@@ -190,7 +190,7 @@ export class World {
     this.pump(node)
   }
 
-  /** The newest state becomes a snapshot, durable at once. */
+  /** Takes a snapshot of the newest state, which is durable immediately. */
   saveSnapshot(node: Node): boolean {
     const raft = node.raft!
     const index = node.appliedIndex
@@ -198,7 +198,7 @@ export class World {
     const configuration = raft.configurationAt(index)!
     const term = raft.termAt(index)!
     const payload = utf8Bytes(node.state.join(" "))
-    // The disk holds what is persisted: writes under way come later and start behind `index`.
+    // The disk holds only persisted writes. Pending writes arrive later and start after `index`.
     node.snapshot = { index, term, configuration, payload }
     node.entries = node.entries.filter((entry) => entry.index > index)
     raft.snapshotSaved({ index, term, configuration, totalBytes: payload.length })
@@ -206,7 +206,7 @@ export class World {
     return true
   }
 
-  /** Does all that the participant wants done, but for making writes durable. */
+  /** Performs all of the participant's pending work, except making writes durable. */
   pump(node: Node): void {
     const raft = node.raft!
     for (let ready = raft.ready(); ready !== undefined; ready = raft.ready()) this.#take(node, raft, ready)
@@ -275,7 +275,7 @@ export class World {
     const known = this.leaders.get(raft.term)
     if (known === undefined) {
       this.leaders.set(raft.term, node.id)
-      // Leader completeness, at the election: everything that anybody has applied is in the leader's log.
+      // Leader completeness: at its election, the leader's log contains every entry that any participant has applied.
       for (let index = raft.firstIndex; index < this.committed.length; index++) {
         const entry = raft.entryAt(index)
         const content = this.committed[index]
@@ -286,7 +286,7 @@ export class World {
     } else if (known !== node.id) fail(`term ${raft.term} has two leaders, ${known} and ${node.id}`)
   }
 
-  /** Delivers and persists among these nodes until nothing moves. Messages to and from others stay where they are. */
+  /** Delivers and persists among these nodes until nothing changes. Messages to and from other nodes stay queued. */
   settle(ids: ReadonlyArray<number>): void {
     const key = new Set(ids)
     for (let turn = 0; turn < 10_000; turn++) {

@@ -20,8 +20,8 @@ const END = [0, 0, 0, 0]
 const decoded = (...parts: ReadonlyArray<ReadonlyArray<number>>) => lz4Decompress(Uint8Array.from(parts.flat()), 1000)
 const blockOf = (...bytes: ReadonlyArray<number>) => decoded(header(INDEPENDENT), block(...bytes), END)
 
-// Random round trips, real clients' batches and the lz4 tool's frames are tested with server's io; here is what only a broken
-// or hostile encoder writes.
+// Input that only a broken or hostile encoder writes. The server's io tests cover random round trips, real clients'
+// batches and the lz4 tool's frames.
 describe("LZ4 frames", () => {
   it("legal ones: literals, matches, overlapping matches, stored blocks, linked blocks", () => {
     expect(blockOf(...FIVE)).toEqual(Uint8Array.of(1, 2, 3, 4, 5))

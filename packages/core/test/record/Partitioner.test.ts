@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest"
 import { murmur2, partitionOfKey } from "../../src/record/Partitioner.ts"
 
 describe("the partition of a key", () => {
-  // The values that Kafka's own clients are held to.
+  // The values that Kafka's own clients are tested against.
   it.each([
     ["21", -973932308],
     ["foobar", -790332482],

@@ -8,7 +8,7 @@ import { recordInput } from "./batches.ts"
 
 const scan = new RecordScan()
 
-/** What the slow reader finds, in the words of the scan; undefined when the bytes are malformed. */
+/** Returns the slow reader's result in the scan's format, or undefined if the bytes are malformed. */
 const slowly = (batch: Uint8Array) => {
   const reader = new RecordReader(batch, 0, batch, RecordBatch.RECORDS_AT, batch.length)
   const deltas: Array<number> = []

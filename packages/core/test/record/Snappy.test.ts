@@ -8,8 +8,8 @@ const decoded = (bytes: ReadonlyArray<number>) => snappyDecompress(Uint8Array.fr
 const framed = (...blocks: ReadonlyArray<ReadonlyArray<number>>) =>
   decoded([...HEADER, ...blocks.flatMap((block) => [0, 0, 0, block.length, ...block])])
 
-// Random round trips and the batches of real clients are tested with server's io; here is what only a broken or hostile
-// encoder writes.
+// Input that only a broken or hostile encoder writes. The server's io tests cover random round trips and real clients'
+// batches.
 describe("snappy elements", () => {
   it("legal ones: literals, near, far and overlapping copies", () => {
     expect(decoded([4, ...LITERAL_ABCD])).toEqual(Uint8Array.of(1, 2, 3, 4))

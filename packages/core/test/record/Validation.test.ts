@@ -30,7 +30,7 @@ const record = (key: string | null, timestamp = NOW): RecordInput => ({
 const good = buildBatch([record("a"), record("b"), record("c")])
 const lz4 = buildBatch([record("a"), record("b"), record("c")], { codec: Codec.LZ4, compress })
 
-/** `batch` after a change, with a right CRC again. */
+/** Returns a changed copy of `batch` with a valid CRC. */
 const changed = (batch: Uint8Array, change: (bytes: Uint8Array) => void): Uint8Array => {
   const bytes = damaged(batch, change)
   RecordBatch.updateCrc(bytes, 0)

@@ -16,7 +16,7 @@ export const recordInput: fc.Arbitrary<Required<RecordInput>> = fc.record({
   headers: fc.array(fc.record({ key: fc.string({ maxLength: 10 }), value: field }), { maxLength: 3 })
 })
 
-/** The two codecs that are pure; gzip and zstd are Node's and are tested with server's io. */
+/** The two pure codecs. gzip and zstd come from Node, and the server's io tests cover them. */
 export const compress = (codec: Codec, bytes: Uint8Array): Uint8Array =>
   codec === Codec.LZ4 ? lz4Compress(bytes) : codec === Codec.SNAPPY ? snappyCompress(bytes) : bytes
 

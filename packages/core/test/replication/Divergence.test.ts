@@ -61,7 +61,7 @@ const agreement = (log: ReplicaLog<string>, frame: Frame<string>) => {
 describe("Divergence", () => {
   it("finds the first entry that contradicts, a marker being an entry (rule 2)", () => {
     const log = logOf("0@0 1@5 3@8", 10)
-    // Prefixes, however they end.
+    // Prefixes, wherever they end.
     expect(agreement(log, frameOf(at(0, 0), "", 3))).toBe("(0,3)")
     expect(agreement(log, frameOf(at(0, 2), "1@5", 7))).toBe("(1,7)")
     expect(agreement(log, frameOf(at(0, 5), "1@5", 5))).toBe("(1,5)")
@@ -120,7 +120,7 @@ describe("Divergence", () => {
   })
 
   it("finds the common place of any two logs in as many steps as there are epochs", () => {
-    // One history of elections; each log took part in some of it. Epoch e is held by those whose bit is set in its mask.
+    // One history of elections, of which each log saw a part. A log has epoch e if bit e of its mask is set.
     const history = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.nat(3), fc.nat(3)), {
       minLength: 1,
       maxLength: 12
@@ -136,7 +136,8 @@ describe("Divergence", () => {
               common = false
               continue
             }
-            // The same epoch holds the same content only where all before it is the same: else it is another epoch.
+            // An epoch has the same content in two logs only if everything before it matches. Otherwise it is a
+            // different epoch.
             const epoch = common && step[0] === 3 ? 3 * i + 1 : 3 * i + 1 + bit
             if (step[0] !== 3) common = false
             markers.push({ epoch, offset: end, unclean: false })

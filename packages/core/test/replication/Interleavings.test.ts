@@ -1,6 +1,7 @@
 /**
- * A random model of one partition: five nodes, of which three or so are counted, two controllers, a metadata log that nodes
- * apply late, and every fault that is cheap to make. After each step the logs are compared with what was ever committed.
+ * A randomized model of one partition: five nodes, about three of which count toward the quorum, two controllers, a
+ * metadata log that nodes apply late, and every fault that is cheap to inject. After each step, the logs are compared
+ * with everything ever committed.
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
@@ -14,7 +15,7 @@ import { type Node, World } from "./World.ts"
 
 const NAMES = ["A", "B", "C", "D", "E"]
 
-/** An entry of the metadata log: the partition after it, and the place of the election that its epoch comes from. */
+/** A metadata log entry: the resulting partition state, and the index of the election that started its epoch. */
 interface Entry {
   readonly assignment: Omit<Assignment, "mayLead">
   readonly electedAt: number
@@ -33,7 +34,7 @@ export class Model {
   readonly applied: Array<number>
   readonly registeredAt: Array<number>
   readonly attempts: Array<Attempt | undefined> = [undefined, undefined]
-  /** Offset → content, of all that was ever committed. */
+  /** The content of every offset that was ever committed. */
   readonly committed = new Map<number, string>()
   committedEnd = 0
   readonly elected: Array<{
@@ -42,7 +43,7 @@ export class Model {
     readonly held: ReadonlyMap<number, string>
     readonly markers: ReadonlyArray<{ readonly epoch: number; readonly offset: number }>
   }> = []
-  /** Compacted on some node: of these a log may have no more than its epoch there. */
+  /** Offsets compacted on some node. A log may retain only the epoch of these offsets. */
   readonly compacted = new Set<number>()
   readonly confirmed = new Set<string>()
   readonly leaders = new Map<number, string>()
@@ -104,7 +105,7 @@ export class Model {
     this.seen.committed = this.committedEnd
   }
 
-  /** Leader completeness: what commits in an epoch is in the log of every leader that is elected later, from its election on. */
+  /** Leader completeness: a record committed in an epoch is in the log of every later leader, from its election on. */
   #complete(epoch: number, offset: number, content: string): void {
     for (const elected of this.elected) {
       if (elected.epoch <= epoch || offset < elected.start || elected.held.get(offset) === content) continue
@@ -134,7 +135,7 @@ export class Model {
     node.live.assign(this.world.now, { ...entry.assignment, mayLead })
   }
 
-  /** A controller begins an election, asks the nodes in `mask`, and commits when a majority has answered. */
+  /** A controller starts an election, queries the nodes in `mask`, and commits once a majority has responded. */
   elect(controller: number, mask: number, extra: number): void {
     const open = this.attempts[controller]
     const { assignment } = this.current
@@ -166,13 +167,13 @@ export class Model {
     if (answers.length < majorityOf(assignment.counted.length)) return
     answers.sort((a, b) => comparePoints(b.position, a.position))
     this.seen.elections++
-    // The directory that answered may be lost by now: then nobody leads in this epoch.
+    // The directory that responded may be lost by now. In that case the epoch has no leader.
     if (this.isPresent(answers[0]!.id)) this.#elected(attempt.epoch, this.world.nodes[answers[0]!.id.node]!)
     const next = { ...assignment, epoch: attempt.epoch, leader: answers[0]!.id }
     this.entries.push({ assignment: next, electedAt: this.entries.length })
   }
 
-  /** A whole election that nothing disturbs but who takes part. */
+  /** Runs a complete election without faults, in which only the participants vary. */
   electAtOnce(mask: number, extra: number): void {
     this.attempts[0] = undefined
     this.elect(0, mask, extra)
@@ -184,7 +185,7 @@ export class Model {
     }
   }
 
-  /** One counted directory at a time may be lost: more would lose what was committed, rightly. */
+  /** Only one counted directory may be lost at a time. Losing more would legitimately lose committed records. */
   mayWipe(node: Node): boolean {
     const { counted } = this.current.assignment
     const rest = counted.filter((one) => this.isPresent(one) && one.node !== node.id.node)
@@ -236,7 +237,7 @@ export class Model {
     else node.crash(keep)
     if (wiped) node.id = { node: node.id.node, directoryId: `${node.name}${node.incarnation + 1}` }
     node.start()
-    // Its registration is an entry of the metadata log; what it had applied it has again.
+    // Its registration is a metadata log entry, so it regains the metadata that it had applied.
     this.registeredAt[node.id.node] = this.entries.length
     this.entries.push({ ...this.current })
     const had = this.applied[node.id.node]!
@@ -293,7 +294,10 @@ const markersText = (markers: ReadonlyArray<{ readonly epoch: number; readonly o
 
 type Step = readonly [number, number, number]
 
-/** Kinds of steps, each with its weight in the five temperaments of a run: a hole shows only where its faults come together. */
+/**
+ * The step kinds, each weighted for the five fault profiles of a run. A bug shows only if the faults that trigger it
+ * coincide.
+ */
 const KINDS: ReadonlyArray<readonly [name: string, ...weights: ReadonlyArray<number>]> = [
   ["append", 18, 14, 12, 14, 12],
   ["send", 16, 8, 10, 10, 10],
@@ -425,12 +429,12 @@ test("whatever happens, what was committed stays, and after healing all logs are
     {
       numRuns: Number(process.env.RUNS ?? 300),
       interruptAfterTimeLimit: 20_000,
-      // One report with seed, path, steps and reason: SEED and RUN_PATH repeat it.
+      // Reports the seed, path, steps and reason together. SEED and RUN_PATH reproduce the run.
       includeErrorInReport: true,
       ...(process.env.RUN_PATH === undefined ? {} : { path: process.env.RUN_PATH })
     }
   )
-  // A model that sees nothing proves nothing. A repeated run is one history.
+  // A model that reaches no interesting states proves nothing. A reproduced run is only one history.
   if (process.env.RUN_PATH !== undefined) return
   for (const [what, count] of Object.entries(total)) expect(count, what).toBeGreaterThan(0)
   if (process.env.RUNS !== undefined) console.log(total)

@@ -113,7 +113,7 @@ describe("Replica", () => {
     for (let ms = 1; ms < 5_000; ms++) {
       a!.live.append(ms, each, each)
       a!.live.tick(ms)
-      // Both answer each millisecond, for what was there five milliseconds ago.
+      // Both followers respond every millisecond, acknowledging the log as it was 5 ms earlier.
       const verified = { epoch: 0, offset: Math.max(0, ms - 5) * each }
       for (const { id } of [b!, c!]) {
         const { session } = id === learner ? { session: 1 } : { session: 0 }

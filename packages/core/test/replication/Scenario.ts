@@ -1,16 +1,18 @@
 /**
- * Runs a text scenario against several replicas of one partition and prints what they write, say and report.
+ * Runs a text scenario against several replicas of one partition and prints what they write, send and report.
  *
- * A file is a list of blocks: command lines, `----`, the trace, an empty line. Lines that begin with `#` are remarks. Nothing
- * happens by itself: `send` puts on the network what is sendable, `deliver` takes it off, `sync` makes writes durable.
+ * A file is a list of blocks: command lines, `----`, the trace and an empty line. Lines that start with `#` are
+ * comments. Nothing happens without a command: `send` puts pending messages on the network, `deliver` delivers them,
+ * and `sync` makes writes durable.
  *
  * ```
- * nodes A B C counted=A,B min=2 leader=A tell=50     a new world; all listed nodes are counted unless said otherwise;
- *                                                    tell: an idle follower hears of the high watermark after so long
- * assign A B epoch=1 leader=B v=1 counted=… learners=… pending=C|none isr=… min=… mayLead=no unclean     ("all": every node that is up)
+ * nodes A B C counted=A,B min=2 leader=A tell=50
+ *     creates the nodes, all counted by default; tell: the delay until an idle follower gets the high watermark
+ * assign A B epoch=1 leader=B v=1 counted=… learners=… pending=C|none isr=… min=… mayLead=no unclean
+ *     "all" means every node that is up
  * append A 3 acks=all | send A [B] batches=1 tail=5 | deliver [A B] [last] [twice] | drop [A B] | sync A [2]
- * promise B 1 | crash A keep=1 | restart A | wipe A | tick 500 | startAt A 5 | compact A 5 covered | handover A B | disconnect A B
- * settle [A B] quiet | show A … | progress A
+ * promise B 1 | crash A keep=1 | restart A | wipe A | tick 500 | startAt A 5 | compact A 5 covered
+ * handover A B | disconnect A B | settle [A B] quiet | show A … | progress A
  * ```
  */
 import { utf8Text } from "../../src/base/Bytes.ts"
@@ -42,7 +44,7 @@ export class Scenario {
     try {
       this.#command(verb, names, args)
     } catch (error) {
-      // An assertion that fires is an outcome that a scenario may show.
+      // A failed assertion is an outcome that a scenario may show.
       this.#trace.push(`! ${(error as Error).message}`)
     }
     return this.#trace
@@ -150,7 +152,7 @@ export class Scenario {
     for (const node of this.#world.nodes) node.live.assign(0, { ...this.#assignment, mayLead: true })
   }
 
-  /** What is not said stays as it was assigned last. */
+  /** Omitted fields keep their last assigned values. */
   #assign(names: Words, nodes: ReadonlyArray<Node>, args: ReadonlyMap<string, string>): void {
     const last = this.#assignment!
     const leader = args.get("leader")
@@ -174,7 +176,9 @@ export class Scenario {
     for (const node of told) node.live.assign(this.#world.now, { ...this.#assignment, mayLead })
   }
 
-  /** `deliver A B`: what is on the way from A to B; without names everything that is on the way now. */
+  /**
+   * `deliver A B` delivers the messages in flight from A to B. Without names, it delivers all messages now in flight.
+   */
   #network(verb: string, nodes: ReadonlyArray<Node>, names: Words): void {
     const world = this.#world
     const [from, to] = nodes
@@ -184,7 +188,7 @@ export class Scenario {
     if (names.includes("last")) found = found.slice(-1)
     if (names.includes("first")) found = found.slice(0, 1)
     if (found.length === 0) this.#trace.push("nothing is on the way")
-    // A copy stays on the way, to come again later.
+    // A copy stays in flight and is delivered again later.
     if (!names.includes("twice")) world.network = world.network.filter((message) => !found.includes(message))
     if (verb === "deliver") for (const message of found) world.deliver(message)
   }

@@ -1,6 +1,6 @@
 /**
- * Several replicas of one partition with a log on a disk each, a network that delivers what it is told to, and a metadata log
- * that nodes apply when they are told to. The scenarios and the random model drive it; nothing in it happens by itself.
+ * Several replicas of one partition, each with a log on a disk, plus a network and a metadata log. The scenarios and
+ * the randomized model decide when messages are delivered and metadata is applied. Nothing happens on its own.
  */
 import { utf8Bytes } from "../../src/base/Bytes.ts"
 import type { Assignment, RecoveredReplica, ReplicaOptions } from "../../src/replication/Assignment.ts"
@@ -15,7 +15,7 @@ const WITHOUT_RECORDS = "gone"
 export type Write = ReplicaWrite<Content> | { readonly _tag: "Append"; readonly batch: Batch<Content> }
 export type Message = ReplicaMessage<Content>
 
-/** A log as its writes make it. */
+/** A log built by applying writes. */
 export class LogModel {
   markers: Array<Marker> = [{ ...ORIGIN, unclean: false }]
   batches: Array<Batch<Content>> = []
@@ -85,7 +85,7 @@ export class LogModel {
     }
   }
 
-  /** Compaction has left nothing of the batches below `offset`, or one without records that covers all of them. */
+  /** Compacts the batches below `offset` to nothing, or to one empty batch that covers them all. */
   compact(offset: number, covered: boolean): void {
     const gone = this.batches.filter((batch) => batch.endOffset <= offset)
     this.batches = this.batches.slice(gone.length)
@@ -110,12 +110,12 @@ export class Node {
   id: ReplicaId
   /** Undefined while the node is down. */
   replica: Replica<Content> | undefined
-  /** Everything written, in order; numbers of this process begin behind `offsetOfProcess`. */
+  /** All writes, in order. The current process numbers its writes from after `offsetOfProcess`. */
   stored: Array<Stored> = []
   durableCount = 0
   model = new LogModel()
   readonly sendable = new Set<number>()
-  /** What a shell knows that keeps a copy: moved by events only. */
+  /** The copy that a shell would keep, updated only by events. */
   toldHighWatermark = 0
   incarnation = 0
   #sequenceBase = 0
@@ -135,7 +135,7 @@ export class Node {
     if (this.replica === undefined) throw new Error(`${this.name} is down`)
     return this.replica
   }
-  /** Of this process: how many of its writes are stored. */
+  /** The number of this process's writes that are stored. */
   get lastSequence(): number {
     return this.stored.length - this.#sequenceBase - this.#ownEntries
   }
@@ -147,14 +147,14 @@ export class Node {
     this.world.on.write(this, write)
   }
 
-  /** The storage's business: the machine never hears of it. */
+  /** Compaction happens in storage, and the state machine is never notified. */
   compact(offset: number, covered: boolean): void {
     this.model.compact(offset, covered)
     this.stored.push({ _tag: "Compacted", offset, covered })
     this.#ownEntries++
   }
 
-  /** Makes the first `count` entries durable and says so. */
+  /** Makes the first `count` entries durable and notifies the replica. */
   sync(asked = this.stored.length): void {
     const count = Math.min(asked, this.stored.length)
     if (count <= this.durableCount) return
@@ -163,7 +163,7 @@ export class Node {
     this.live.durable(this.world.now, writes)
   }
 
-  /** Keeps what is durable and `keep` entries more. */
+  /** Keeps the durable entries and `keep` more. */
   crash(keep: number): void {
     this.replica = undefined
     this.sendable.clear()
@@ -195,7 +195,7 @@ export class Node {
   }
 }
 
-/** What the scenarios print and the model checks. */
+/** The events that the scenarios print and the model checks. */
 export interface Listener {
   readonly write: (node: Node, write: Write) => void
   readonly send: (message: Message) => void
@@ -208,7 +208,7 @@ export class World {
   readonly on: Listener
   readonly nodes: Array<Node> = []
   now = 0
-  /** On the way, oldest first. */
+  /** Messages in flight, oldest first. */
   network: Array<Message> = []
   readonly outbox: Outbox<Content>
   #batches = 0
@@ -240,7 +240,7 @@ export class World {
     this.on.send(message)
   }
 
-  /** Appends one batch of `count` offsets. Returns why not. */
+  /** Appends one batch of `count` offsets. Returns the reason if the append is rejected. */
   append(node: Node, count: number, requireInSync: boolean): string | undefined {
     const result = node.live.append(this.now, count, count, requireInSync)
     if (result._tag === "Refused") return result.reason
@@ -251,8 +251,9 @@ export class World {
   }
 
   /**
-   * Sends to one peer what its replica plans, at most `batchesMax` batches a frame. Whether there was anything. Files hold whole
-   * batches: settled ones end before the batch that `tail` lies in.
+   * Sends the replica's planned messages to one peer, with at most `batchesMax` batches per append request. Returns
+   * whether it sent anything. Segment files hold whole batches, so the flushed part ends before the batch that contains
+   * `tail`.
    */
   sendTo(node: Node, peer: number, batchesMax: number, tail: number): boolean {
     const inside = node.model.batches.find((batch) => batch.baseOffset < tail && tail < batch.endOffset)
@@ -270,7 +271,7 @@ export class World {
     return true
   }
 
-  /** Sends all that is sendable from `node`. */
+  /** Sends all pending messages from `node`. */
   send(node: Node, batchesMax = Number.POSITIVE_INFINITY, tailStart = 0): void {
     for (const peer of node.sendable) {
       node.sendable.delete(peer)
@@ -278,13 +279,13 @@ export class World {
     }
   }
 
-  /** To the directory that is named; nobody is there when the node is down or was wiped. */
+  /** Delivers to the named directory. The message is lost if the node is down or was wiped. */
   deliver(message: Message): void {
     const node = this.nodes[message.to.node]
     if (node?.up) node.live.receive(this.now, message)
   }
 
-  /** Sends and delivers among `nodes`, and syncs those of `disks`, until nothing moves any more. */
+  /** Sends and delivers among `nodes`, and syncs `disks`, until nothing changes. */
   settle(nodes: ReadonlyArray<Node> = this.nodes, disks: ReadonlyArray<Node> = nodes): void {
     let rounds = 0
     for (let moved = true; moved; ) {
@@ -305,7 +306,7 @@ export class World {
     }
   }
 
-  /** Time passes for all nodes that are up. */
+  /** Advances time for all nodes that are up. */
   pass(ms: number): void {
     this.now += ms
     for (const node of this.nodes) node.replica?.tick(this.now)

@@ -18,7 +18,7 @@ const { TOPIC, CLUSTER } = ResourceType
 const none = { superUsers: new Set<string>(), allowUnlisted: false }
 const from = (name: string, host = "10.0.0.1"): Asker => ({ principal: userPrincipal(name), host })
 
-/** The rules as one would tell them, over a list. */
+/** A straightforward reference implementation of the rules over a list. */
 const plainly = (
   acls: ReadonlyArray<Acl>,
   { principal, host }: Asker,

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest"
 import { subjectOf } from "../../src/security/Subject.ts"
 
-/** What `new X500Principal(der).getName()` of Java 25 says, and the DER. */
+/** The output of Java 25's `new X500Principal(der).getName()`, and the DER. */
 const NAMES = [
   ["CN=al,O=a\\=b,C=DE", "3028310b3009060355040613024445310c300a060355040a0c03613d62310b300906035504030c02616c"],
   [

@@ -1,7 +1,7 @@
 /**
- * Random interleavings of producers, time, markers, failed writes and restarts of the coordinator. Whatever the order: nobody gets the
- * identity that somebody else holds, what was said to be committed is committed once with all its partitions, and nothing stays
- * open for ever.
+ * Random interleavings of producers, time, markers, failed writes and coordinator restarts. In any order, no producer
+ * gets an identity that another holds, an acknowledged commit takes effect once on all its partitions, and no
+ * transaction stays open forever.
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
@@ -30,7 +30,7 @@ interface Producer {
   readonly version: 0 | 2
   producerId: number
   producerEpoch: number
-  /** Of the open transaction: what was answered. */
+  /** The acknowledged part of the open transaction. */
   enrolled: Set<number>
 }
 
@@ -41,9 +41,9 @@ class World {
   machine: TransactionMachine
   now = 1_000
   readonly log: Array<TransactionRecord> = []
-  /** `producerId/epoch` that was given to somebody. */
+  /** Each `producerId/epoch` that was issued. */
   readonly given = new Set<string>()
-  /** Ends of transactions by the identity that they had: what was promised, and what markers say. */
+  /** Transaction outcomes by producer identity: as acknowledged, and as written in markers. */
   readonly promised = new Map<string, { readonly committed: boolean; readonly partitions: ReadonlyArray<number> }>()
   readonly marked = new Map<string, boolean>()
   readonly producers: ReadonlyArray<Producer>
@@ -95,7 +95,7 @@ class World {
       this.#ask({ _tag: "Initialize", transactionalId, timeoutMs: TIMEOUT_MS, expected }, (result) => {
         if (result.errorCode !== ErrorCode.NONE) return
         const key = `${result.producerId}/${result.producerEpoch}`
-        // Only a producer that repeats its own question gets the same answer.
+        // Only a producer that retries its own request gets the same response.
         if (expected === undefined) expect(this.given.has(key), `${key} is given once`).toBe(false)
         this.given.add(key)
         Object.assign(who, { producerId: result.producerId, producerEpoch: result.producerEpoch, enrolled: new Set() })
@@ -157,7 +157,7 @@ class World {
     this.#endings.push(...this.machine.takeEndings())
   }
 
-  /** The first write of the round fails; what is built on it must not be written. */
+  /** The round's first write fails, so the writes that depend on it must not happen. */
   fail(): void {
     const first = this.#held.findIndex(({ decision }) => decision.records.length > 0)
     const [failed] = first < 0 ? [] : this.#held.splice(first, 1)
@@ -186,7 +186,7 @@ class World {
     }
   }
 
-  /** Another node takes over, with nothing but the log's bytes. */
+  /** Another node takes over, using only the log's bytes. */
   restart(): void {
     this.#held = []
     this.#asked.clear()
@@ -209,7 +209,7 @@ class World {
     }
   }
 
-  /** Everybody goes home: whatever is open ends by its timeout. */
+  /** All producers stop, and open transactions time out. */
   settle(): void {
     this.commit()
     for (let round = 0; round < 8; round++) {
@@ -231,7 +231,7 @@ const step: fc.Arbitrary<Step> = fc.record({
     { weight: 8, arbitrary: fc.constantFrom<Action>("enrol", "enrol", "commit", "abort", "mark", "mark") },
     { weight: 1, arbitrary: fc.constantFrom<Action>("tick", "forget", "restart") }
   ),
-  // 1 and 3 share the transactional ids of 0 and 2, and fence them when they come.
+  // Producers 1 and 3 share the transactional ids of 0 and 2, and fence them when they start.
   producer: fc.constantFrom(0, 0, 0, 0, 0, 2, 2, 2, 2, 2, 1, 3),
   passMs: fc.constantFrom(0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 50, 50, 600, 30_000),
   log: fc.constantFrom("commit", "commit", "commit", "hold", "fail")

@@ -1,6 +1,6 @@
 /**
- * Each step of a transaction against each state it may meet, for both generations of producers. The expected codes are those
- * of Apache Kafka 4.3.
+ * Each step of a transaction in each possible state, for transactions v1 and v2. The expected error codes are Apache
+ * Kafka 4.3's.
  */
 import { describe, expect, test } from "vitest"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
@@ -71,7 +71,8 @@ describe("EndTxn", () => {
     expect(name(end(current, before(current), false, 0, 9_000, takeProducerId))).toBe("PRODUCER_FENCED")
   })
 
-  // A retry carries the epoch before the raise, the next end the one after it. Kafka fences a producer whose next end comes too soon.
+  // A retry carries the epoch before the bump, and the next EndTxn the epoch after it. Kafka fences a producer whose
+  // next EndTxn comes too soon.
   test.each([
     ["Empty", "PRODUCER_FENCED", "CompleteAbort", "PRODUCER_FENCED", "INVALID_TXN_STATE"],
     ["CompleteAbort", "NONE", "CompleteAbort", "INVALID_TXN_STATE", "INVALID_TXN_STATE"],

@@ -58,7 +58,7 @@ export class LogImage {
   salt: Salt = { low: 0x11111111, high: 0x22222222 }
   sequence = 0
   crc = 0
-  /** Where the next block goes, unless it does not fit there. */
+  /** The position of the next block, if it fits there. */
   end = 0
 
   constructor(geometry: Geometry = SMALL) {
@@ -149,7 +149,7 @@ export class LogImage {
     return scanLog(this.source(salt), this.geometry, crc32)
   }
 
-  /** The frames of a scan, as a reader of the log would see them. */
+  /** Returns the WAL records of a scan, as a reader of the log would see them. */
   read(log: ScannedLog): Array<Frame> {
     const frames: Array<Frame> = []
     for (const run of log.runs) {

@@ -22,7 +22,7 @@ const scanned = (log: LogImage): ScannedLog => {
 }
 const framesOf = (log: LogImage, blocks = log.blocks) => blocks.flatMap((block) => block.frames)
 
-/** Blocks up to `durable` were on disk when this one was written: two flights. */
+/** Blocks up to `durable` were on disk when this block was written. Two group commits can be in flight. */
 const twoFlights = (log: LogImage, frames: ReadonlyArray<Frame>) =>
   log.append(frames, { durable: Math.max(0, log.sequence - 1) })
 
@@ -143,7 +143,7 @@ describe("a torn tail", () => {
     log.append([metadata(3)], { durable: 1 })
     log.file(0).fill(0, torn.address, torn.address + 512)
     expect(log.read(scanned(log))).toEqual([metadata(1)])
-    // The next start writes its own second block; a third would be the old one's neighbour.
+    // The next start writes its own second block, so the old third block would be adjacent to it.
     const first = log.blocks[0]!
     const resumed = new LogImage()
     resumed.files.set(0, log.file(0))
@@ -163,7 +163,9 @@ describe("a torn tail", () => {
 })
 
 describe("damage (rule 33)", () => {
-  /** Five blocks, each written when the one before was durable, but for the last two, which flew together. */
+  /**
+   * Five blocks, each written after the previous one was durable, except the last two, which were in flight together.
+   */
   const fiveBlocks = () => {
     const log = new LogImage()
     log.append([metadata(1, 2, 3), filled(FrameKind.Batch, 90)])

@@ -2,7 +2,7 @@ import { Alarm } from "@chronik-effect/server/actor/Alarm.ts"
 import type { Deadline, Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
 import { expect, it } from "vitest"
 
-/** A clock whose one deadline goes off when the test says so. */
+/** A clock whose single deadline fires when the test triggers it. */
 const makeClock = () => {
   const clock = { nowMs: 0, goOff: () => {} }
   const deadlines = {
@@ -33,7 +33,7 @@ it("rings at once when it is on time, and when it is late after what came meanwh
   alarm.set(200)
   clock.nowMs = 900
   clock.goOff()
-  // Whoever hears something in between sets it anew, as always; it is still looked at.
+  // An owner that receives a message in between resets the alarm as usual, and the alarm is still checked.
   alarm.set(1_000)
   told.push("a message")
   await new Promise((next) => setImmediate(next))

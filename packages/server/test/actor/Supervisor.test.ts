@@ -5,7 +5,7 @@ import { TestClock } from "effect/testing"
 
 const quiet = Effect.provide(Logger.layer([]))
 
-/** An effect that dies at each run until it has died `deaths` times, and then goes on for ever. */
+/** Returns an effect that dies on its first `deaths` runs and then runs forever. */
 const dying = (deaths: number) => {
   const state = { runs: 0 }
   const run = Effect.suspend(() => {

@@ -1,4 +1,4 @@
-/** What an operator sees, through the port of a real node: records, traces, events, fibers, metrics. */
+/** Inspects a real node through its admin port: records, traces, events, fibers and metrics. */
 import * as http from "node:http"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
@@ -24,7 +24,9 @@ const done = async (tag: string, payload: unknown): Promise<unknown> => {
     : (answer.json ?? [])
 }
 
-/** What a stream tells before and after `next`, which runs when the first value has come; then it is left. */
+/**
+ * Returns a stream's values before and after `next`, which runs once the first value arrives. Then closes the stream.
+ */
 const firstTwo = (path: string, next: () => Promise<unknown>): Promise<ReadonlyArray<unknown>> =>
   new Promise((resolve, reject) => {
     const { host, port } = node.report.admin!

@@ -24,7 +24,7 @@ export interface Asked {
   readonly body?: string
 }
 
-/** Not by `fetch`, which sends no `Host` and no `Origin` of the caller's choice. */
+/** Avoids `fetch`, which does not let the caller choose `Host` and `Origin`. */
 export const ask = (node: RunningNode, path: string, { method, headers, body }: Asked = {}): Promise<Answer> =>
   new Promise((resolve, reject) => {
     const { host, port } = node.report.admin!

@@ -1,4 +1,4 @@
-/** What an operator does, through the port of a real node. */
+/** Operator actions, through the admin port of a real node. */
 import * as GroupAdmin from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"

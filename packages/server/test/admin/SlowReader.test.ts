@@ -1,4 +1,4 @@
-/** Somebody asks for a whole topic and does not read it: that costs the node a bounded part of it. */
+/** A client requests a whole topic and does not read the response. The node must buffer only a bounded part of it. */
 import { once } from "node:events"
 import * as http from "node:http"
 import { expect, it } from "vitest"
@@ -6,7 +6,7 @@ import { ANY_PORT, ask, call, startNode } from "./Node.ts"
 
 const RECORDS = 50
 const VALUE_BYTES = 900_000
-/** What the kernel and the streams in between may hold of 45 MB. */
+/** The part of the 45 MB that the kernel and the intermediate streams may buffer. */
 const TAKEN_MAX = 15_000_000
 
 it("a reader that stops costs little and disturbs nobody", async () => {
@@ -18,7 +18,7 @@ it("a reader that stops costs little and disturbs nobody", async () => {
     const { host, port } = node.report.admin!
     const path = `/api/Records?topic=large&valueBytesMax=${VALUE_BYTES}`
     const request = http.get({ host, port, path, agent: false })
-    // Its head is taken, and not one byte of the records.
+    // Reads the response headers but none of the records.
     await once(request, "response")
     const page = async () => (await ask(node, "/api/Metrics?search=chronik_out_bytes_total")).json
     let taken = -1

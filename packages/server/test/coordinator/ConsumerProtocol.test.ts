@@ -1,7 +1,7 @@
 /**
- * Groups of the consumer protocol (KIP-848) through the handlers: what the machine decides is tested in core; here is what the
- * server adds. Topics, configuration and expressions reach the machine, versions differ where they must, and the other APIs
- * of groups know both protocols.
+ * Consumer protocol groups (KIP-848) through the handlers. The state machine is tested in core, and these tests cover
+ * what the server adds: topics, configs and regular expressions reach the state machine, versions differ as required,
+ * and the other group APIs support both protocols.
  */
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -40,7 +40,7 @@ class Member {
     })
   }
 
-  /** Heartbeats with what it owns until the group has settled. */
+  /** Sends heartbeats with the member's owned partitions until the group is stable. */
   settle() {
     return Effect.gen({ self: this }, function* (this: Member) {
       for (let i = 0; i < 4; i++) {

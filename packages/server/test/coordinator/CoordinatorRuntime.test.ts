@@ -1,4 +1,4 @@
-/** Which shards exist: never two for one partition, whatever those do who are told that one has closed. */
+/** The lifecycle of shards. A partition never has two, whatever the callbacks do when one closes. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { expect, it } from "@effect/vitest"
 import { Context, Effect, Fiber } from "effect"
@@ -22,7 +22,7 @@ const shards = () =>
     .look({ search: `coordinator ${OFFSETS_TOPIC}`, limit: 100 })
     .fibers.map(({ name }) => name)
 
-/** Whether the node is out of reach of the controller. */
+/** Whether the node has lost contact with the controller. */
 const cutOff = (node: MemoryNode, isCutOff: boolean) => {
   for (const partition of node.hosted.get(OFFSETS_TOPIC)!) partition.isCutOff = isCutOff
 }
@@ -32,7 +32,7 @@ it.effect("whoever asks again at once when he is refused gets the shard that all
   return withGroups(node, (call) =>
     Effect.gen(function* () {
       yield* call(10, 3, { key: "g", keyType: 0 })
-      // The join waits for other members; what follows it is asked in the callback that refuses it.
+      // The join waits for other members. The next request is sent from the callback that rejects the join.
       const asked = yield* Effect.forkChild(Effect.all([call(11, 3, joining), call(12, 4, heartbeat)]), {
         startImmediately: true
       })
@@ -41,7 +41,7 @@ it.effect("whoever asks again at once when he is refused gets the shard that all
       cutOff(node, true)
       expect((yield* call(12, 4, heartbeat)).errorCode).toBe(ErrorCode.NOT_COORDINATOR)
       cutOff(node, false)
-      // The node is back: the shard that has refused somebody gives way to one that loads anew.
+      // The node is back in contact. A shard that has rejected a request is replaced by one that loads from scratch.
       expect((yield* call(12, 4, heartbeat)).errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
       expect((yield* Fiber.join(asked)).map(({ errorCode }) => errorCode)).toEqual([
         ErrorCode.NOT_COORDINATOR,

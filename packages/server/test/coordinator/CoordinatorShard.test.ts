@@ -206,7 +206,8 @@ describe("a coordinator's shard", () => {
         _tag: "DeleteGroup",
         errorCode: ErrorCode.NOT_COORDINATOR
       })
-      // What the log took is gone, whatever the client was told: the state is what a restart would find.
+      // The deletions that reached the log are in effect, whatever the client was told. The state matches what a
+      // restart would load.
       const left = (yield* committed()) ?? -1
       expect(left).toBeGreaterThan(0)
       expect(left).toBe(50 - (log.records - 50))

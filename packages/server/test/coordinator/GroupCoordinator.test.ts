@@ -15,7 +15,7 @@ const joining = {
   protocols
 }
 
-/** Joins and syncs one member, in the newest versions; gives its id. */
+/** Joins and syncs one member with the newest API versions, and returns its id. */
 const enter = (call: Call, groupId = "g") =>
   Effect.gen(function* () {
     const first = yield* call(11, 9, { ...joining, groupId, memberId: "" })
@@ -303,7 +303,7 @@ describe("offsets", () => {
           expect(yield* fetch(call)).toEqual([5, 5])
         })
       )
-      // Nobody coordinates at this moment, so that no tombstone follows.
+      // No coordinator is running now, so no tombstone follows.
       node.apply({ _tag: "DeleteTopic", topicId: TOPIC_ID })
       node.createTopic("t", "CCCCCCCCCCCCCCCCCCCCCQ")
       yield* ready(node, (call) => Effect.map(fetch(call), (offsets) => expect(offsets).toEqual([-1, -1])))

@@ -1,6 +1,6 @@
 /**
- * The group coordinator with its handlers on metadata and partitions in memory. Requests and answers go through the codecs
- * of their version, so that a test sees what a client would.
+ * The group coordinator and its handlers, on in-memory metadata and partitions. Requests and responses go through the
+ * codecs of their version, so a test sees what a client would.
  */
 
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
@@ -52,7 +52,7 @@ export class MemoryPartition {
   readonly logStartOffset = 0
   logEndOffset = 0
   isCutOff = false
-  /** While set, what is appended waits for it, and is not committed before. */
+  /** While this is set, appends wait for it before they commit. */
   quorum: Deferred.Deferred<void> | undefined
 
   constructor(topic: string, partition: number) {
@@ -66,7 +66,7 @@ export class MemoryPartition {
 
   #committed = 0
 
-  /** Appends need another replica from now on, until this is called again. */
+  /** Makes appends require another replica, until this is called again. */
   needsQuorum(isAway: boolean): void {
     const { quorum } = this
     this.#committed = this.logEndOffset
@@ -89,7 +89,7 @@ export class MemoryPartition {
   }
 }
 
-/** Metadata and partitions of one node; survives a restart of the coordinator, as a disk would. */
+/** One node's metadata and partitions. Like a disk, they survive a coordinator restart. */
 export class MemoryNode {
   image = emptyImage("cluster")
   readonly hosted = new Map<string, ReadonlyArray<MemoryPartition>>()
@@ -127,7 +127,7 @@ export class MemoryNode {
     this.apply({ _tag: "CreateTopic", name, topicId, internal: false, partitions, configs: [] })
   }
 
-  /** As many of its methods as the coordinator uses. */
+  /** Only the methods that the coordinator uses. */
   readonly metadata = () =>
     ({
       image: () => this.image,

@@ -1,6 +1,7 @@
 /**
- * The same questions were put to Apache Kafka 4.3.1 in the same order; `testdata/groups-4.3.1.golden` holds its answers, with
- * the random part of member ids replaced. Left out: the wording of one error and the order of ListGroups.
+ * The same requests were sent to Apache Kafka 4.3.1 in the same order. `testdata/groups-4.3.1.golden` holds its
+ * responses, with the random part of member ids replaced. The wording of one error and the order of ListGroups are not
+ * compared.
  */
 import { readFileSync } from "node:fs"
 import { expect, it } from "@effect/vitest"

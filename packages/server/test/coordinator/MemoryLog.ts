@@ -1,4 +1,4 @@
-/** A coordinator's log in memory, whose appends can be held back or refused, and whose loading can be made slow. */
+/** An in-memory coordinator log that can delay or reject appends, and load slowly. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { recordsCount, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Deferred, Effect, Exit } from "effect"
@@ -10,9 +10,9 @@ export class MemoryLog implements CoordinatorLog {
   readonly batches: Array<Uint8Array> = []
   bytesMax = 1024 * 1024
   refuseWith: ErrorCode = ErrorCode.NONE
-  /** Appends that succeed before `refuseWith` begins. */
+  /** The number of appends that succeed before `refuseWith` takes effect. */
   #allowed = 0
-  /** The next append is a defect. */
+  /** Whether the next append dies with a defect. */
   dies = false
   /** While set, appends wait for it. */
   gate: Deferred.Deferred<void> | undefined

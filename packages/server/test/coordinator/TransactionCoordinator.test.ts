@@ -1,4 +1,4 @@
-/** A transaction that was decided gets its markers, whatever happens to the fiber that brings them. */
+/** A decided transaction gets its markers, whatever happens to the fiber that writes them. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Layer } from "effect"
@@ -19,7 +19,7 @@ it.effect("a defect on the way to the partitions is not the end of it", () => {
   const node = new MemoryNode()
   node.createTopic("t", TOPIC_ID)
   let defects = 1
-  /** The real ones, with a defect planted before the first marker. */
+  /** The real implementation, with a defect injected before the first marker. */
   const markers = Layer.effect(
     TransactionMarkers,
     Effect.map(TransactionMarkers, (real) =>

@@ -1,4 +1,7 @@
-/** The end of a transaction reaches each partition by itself: one that cannot commit its marker keeps no other one waiting. */
+/**
+ * Markers are written to each partition independently, so a partition that cannot commit its marker does not delay the
+ * others.
+ */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
@@ -30,7 +33,7 @@ const ending = (partitions: Transaction["partitions"]) => ({
   }
 })
 
-/** Partitions in `refusing` refuse their first marker, as those do whose leader has just gone. */
+/** Partitions in `refusing` reject their first marker, like partitions that have just lost their leader. */
 const partsOf = (
   image: MetadataImage,
   refusing: Set<string>,

@@ -1,4 +1,7 @@
-/** Questions between nodes: each is answered, none waits for another one's disk, and nobody can ask a node to death. */
+/**
+ * Transaction requests between nodes. Each gets a response, none waits for another's disk write, and a peer cannot
+ * overload a node.
+ */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TransactionQuestion } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Deferred, Effect, Exit, Fiber, Layer, Scope } from "effect"
@@ -25,7 +28,7 @@ const about = (transactionalId: string): TransactionQuestion => ({
   topics: [{ name: "t", partitions: [0] }]
 })
 
-/** A node whose only peer is itself: what it asks it hears, and answers. */
+/** A node whose only peer is itself, so it receives and responds to its own requests. */
 const loop = Layer.effect(
   Peers,
   Effect.sync(() => {

@@ -193,7 +193,7 @@ describe("auto-creation", () => {
         const handler = yield* make
         const asked = named("a", "b c", "b", "c", "d", "e", "f")
         const codes = (answer: MetadataResponse) => answer.topics.map((t) => t.errorCode)
-        // A name that cannot be uses nothing up, nor does one that is there.
+        // Neither an invalid name nor an existing topic counts against the limit.
         expect(codes(yield* ask(handler, 9, asked))).toEqual([0, 17, 0, 0, 0, 3, 3])
         expect(store.image().topicCount).toBe(4)
         expect(codes(yield* ask(handler, 9, asked))).toEqual([0, 17, 0, 0, 0, 0, 0])

@@ -34,7 +34,7 @@ describe("ApiVersions", () => {
       Effect.gen(function* () {
         const handler = yield* make(SERVED)
         const context = callerOf(99, null)
-        // The dispatcher gives an empty body, since that of an unknown version cannot be read.
+        // The dispatcher passes an empty body, because the body of an unknown version cannot be read.
         const answer = yield* handler.handle({} as never, context)
         expect(answer.errorCode).toBe(35)
         expect(answer.apiKeys).toEqual([{ apiKey: 18, minVersion: 0, maxVersion: ApiVersionsApi.maxVersion }])

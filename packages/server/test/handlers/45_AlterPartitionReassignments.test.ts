@@ -9,7 +9,7 @@ import { Effect } from "effect"
 import { creation, registration, topicId } from "../metadata/MetadataHarness.ts"
 import { ask, onCluster } from "./ClusterHarness.ts"
 
-/** Topic b is on its way from node 1 to node 2, which has its learner. */
+/** Topic b is being reassigned from node 1 to node 2, which hosts its learner. */
 const moving: Command = {
   _tag: "PartitionOps",
   ops: [

@@ -1,4 +1,4 @@
-/** Who asks in tests that call handlers without a listener. */
+/** The caller for tests that invoke handlers without a listener. */
 import { anonymous, type Principal } from "@chronik-effect/core/security/Principal.ts"
 import type { RequestContext } from "@chronik-effect/server/handlers/Handler.ts"
 

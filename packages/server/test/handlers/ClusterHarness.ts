@@ -1,4 +1,4 @@
-/** Handlers of topics, configs and cluster over a metadata log in memory, asked through their codecs. Tests only. */
+/** The topic, config and cluster handlers over an in-memory metadata log, called through their codecs. Tests only. */
 
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -18,7 +18,7 @@ import { Effect, Layer, type Scope } from "effect"
 import { LogByHand, layerByHand, registration } from "../metadata/MetadataHarness.ts"
 import { callerOf } from "./Caller.ts"
 
-/** What the partitions of a topic do: serve at once unless the test says otherwise. */
+/** The behavior of a topic's partitions. By default they are ready immediately. */
 export class Serving {
   waits = 0
   until: (topicId: string) => Effect.Effect<void> = () => Effect.void
@@ -52,7 +52,7 @@ export interface World {
   readonly serving: Serving
 }
 
-/** Runs `body` on a cluster of these commands; node 1 is this one. */
+/** Runs `body` on the cluster that these commands create. The local node is node 1. */
 export const onCluster = <A, E>(
   options: { readonly config?: Partial<NodeConfigValues>; readonly commands?: ReadonlyArray<Command> },
   body: (
@@ -81,7 +81,7 @@ const through = <A>(codec: Codec<A>, value: Partially<A>): A => {
   return codec.decode(reader)
 }
 
-/** Sends the request and reads the answer through the bytes of the version. */
+/** Sends the request and reads the response through the wire encoding of the version. */
 export const ask = <Req, Res>(
   handler: Handler<Req, Res>,
   version: number,

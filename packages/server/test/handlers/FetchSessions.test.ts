@@ -84,7 +84,7 @@ describe("FetchSessions", () => {
     expect(sessions.targets).toBe(5)
     expect(sessions.open(101, 2, [asked("a", 4)], [], false, 0)).toBe(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
     expect([sessions.size, sessions.targets]).toEqual([1, 1])
-    // The other one goes on.
+    // The other session continues.
     expect(names(context(sessions.open(102, 1, [], [], false, 0)))).toEqual(["b-0"])
   })
 

@@ -1,6 +1,6 @@
 /**
- * What a new leader tells readers while its high watermark is still behind the one that its predecessor had shown them: nothing that sends
- * them back, and nothing that makes them leave records out.
+ * A new leader's responses to consumers while its high watermark is still below the previous leader's. No response may
+ * make a consumer rewind or skip records.
  */
 import { LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -13,7 +13,7 @@ import type { FetchTarget } from "../../src/handlers/FetchSessions.ts"
 import { Partitions } from "../../src/replication/Partitions.ts"
 import { callerOf } from "./Caller.ts"
 
-/** Readers have come to 100 in epoch 5. The marker of epoch 6 waits for room in the log. */
+/** Consumers have reached offset 100 in epoch 5. The epoch start record of epoch 6 is waiting for space in the log. */
 const partition = {
   partition: 0,
   leads: true,
@@ -62,16 +62,16 @@ it("a fetch from beyond its high watermark waits, and does not part from the log
 })
 
 it("who names an epoch that left nothing here, and has read nothing of it, reads on", () => {
-  // Epoch 4 had a leader for a moment, and 5 began where 3 ended.
+  // Epoch 4 briefly had a leader, and epoch 5 started where epoch 3 ended.
   const epochs = LeaderEpochs.fromPairs([3, 0, 5, 80])
   expect(lookFrom({ lastFetchedEpoch: 4, fetchOffset: 80 }, epochs)).toMatchObject({
     diverging: undefined,
     read: { bytes: 1 }
   })
-  // It has read in epoch 4 what is not here.
+  // The consumer read records in epoch 4 that this log does not have.
   const parted = { diverging: { epoch: 3, endOffset: 80 }, read: undefined }
   expect(lookFrom({ lastFetchedEpoch: 4, fetchOffset: 81 }, epochs)).toMatchObject(parted)
-  // After an unclean election there may have been another log up to any place.
+  // After an unclean election, the old log may have diverged at any offset.
   const unclean = LeaderEpochs.fromPairs([3, 0])
   unclean.assign(5, 80, true)
   expect(lookFrom({ lastFetchedEpoch: 4, fetchOffset: 80 }, unclean)).toMatchObject(parted)

@@ -54,7 +54,7 @@ describe("the codec thread", () => {
   it("fails what two threads died of, and starts another for the next", async () => {
     const started: Array<Worker> = []
     const thread = new CodecThread(() => {
-      // The first two die of their first job, each further one is the real one.
+      // The first two threads crash on their first job, and all later ones are real.
       const program = "require('node:worker_threads').parentPort.on('message', () => process.exit(7))"
       const worker =
         started.length < 2

@@ -19,7 +19,7 @@ const codecs = Object.values(Codec)
 const compressing = codecs.filter((codec) => codec !== Codec.NONE)
 const nameOf = (codec: Codec) => CODEC_NAMES[codec]
 
-/** Bytes that compress more or less: `alphabet` different ones, in runs. */
+/** Generates bytes of varying compressibility: runs of `alphabet` distinct values. */
 const bytesOf = (seed: number, length: number, alphabet: number, runLength: number): Uint8Array => {
   const prng = new Prng(seed)
   const bytes = new Uint8Array(length)
@@ -110,7 +110,7 @@ describe.each(compressing.map((codec) => [nameOf(codec), codec] as const))("brok
   it("cut off anywhere is a fault", () => {
     for (let end = 0; end < compressed.length; end += 1 + (end >> 5)) {
       const output = decompress(codec, compressed.subarray(0, end), BYTES_MAX)
-      // A framed snappy stream has no end mark: cut between two parts it is a shorter stream.
+      // A framed snappy stream has no end mark, so truncating it between two chunks yields a valid, shorter stream.
       const legal = codec === Codec.SNAPPY && end === 16
       expect(output instanceof CompressionFault || legal, `${end} of ${compressed.length}`).toBe(true)
     }
@@ -217,7 +217,7 @@ describe("forms that our encoders do not write", () => {
     expect(decompress(Codec.GZIP, deflateRawSync(bytes), BYTES_MAX)).toBeInstanceOf(CompressionFault)
   })
 
-  // Made by the lz4 1.9 command line tool from 10,000 times "chronik-effect ", with the options named.
+  // Created by the lz4 1.9 command line tool from 10,000 repetitions of "chronik-effect ", with the named options.
   const LZ4_FRAMES = [
     [
       "-1 -B4",
@@ -249,8 +249,8 @@ describe("forms that our encoders do not write", () => {
     const frameBytes = Buffer.from(frame, "base64")
     equal(decompress(Codec.LZ4, frameBytes, BYTES_MAX), content)
     expect(decompress(Codec.LZ4, frameBytes, content.length - 1)).toMatchObject({ kind: "tooLarge" })
-    // Every byte counts: magic, descriptor, sizes, data and checksums, for these frames all have a content checksum. Only an
-    // offset changed by a whole number of repetitions finds the same content.
+    // These frames have a content checksum, so every byte matters: magic, descriptor, sizes, data and checksums. Only
+    // an offset that changes by a whole number of repetitions yields the same content.
     for (let at = 0; at < frameBytes.length; at++) {
       const broken = Uint8Array.from(frameBytes)
       broken[at]! ^= 0x11

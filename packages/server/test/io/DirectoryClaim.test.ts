@@ -47,7 +47,7 @@ it.live(
   () =>
     Effect.gen(function* () {
       const base = yield* directory
-      // Beyond what the address of a socket holds.
+      // Longer than a socket address can be.
       const held = path.join(base, "d".repeat(120), "e".repeat(120))
       fs.mkdirSync(held, { recursive: true })
       for (let life = 0; life < 2; life++) {
@@ -97,7 +97,7 @@ it.live(
   60_000
 )
 
-/** The directory as another machine sees it: nobody answers at the socket. */
+/** The directory as another host sees it: nothing listens on the socket. */
 const seenFromAfar = (held: string) => {
   const folder = path.join(held, "lock")
   for (const name of fs.readdirSync(folder)) if (name.endsWith(".socket")) fs.rmSync(path.join(folder, name))
@@ -124,7 +124,7 @@ it.effect(
       const held = yield* directory
       const clock = yield* Clock.Clock
       for (const { machine, waitsMs } of [
-        // The silence, and two beats for one that wakes in the last moment.
+        // The silence timeout, plus two heartbeats for a holder that wakes at the last moment.
         { machine: "one", waitsMs: 12_000 },
         { machine: "two", waitsMs: 0 }
       ]) {

@@ -10,7 +10,7 @@ import { afterEach, describe, expect, it } from "vitest"
 const real = { fsync: fs.fsync, fsyncSync: fs.fsyncSync }
 const disk = Effect.runSync(Disk.pipe(Effect.provide(layer)))
 
-/** A file system whose directories answer a sync with `code`. */
+/** A file system on which syncing a directory fails with `code`. */
 const refuse = (code: string): void => {
   const refusal = Object.assign(new Error(code), { code })
   fs.fsyncSync = () => {

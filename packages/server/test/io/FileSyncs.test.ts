@@ -1,4 +1,7 @@
-/** A write-back cannot be made to fail here, so the kernel's rule stands in for it: each opening of a file is told once. */
+/**
+ * A write-back cannot be made to fail here, so this emulates the kernel: each open file description sees the error
+ * once.
+ */
 import * as fs from "node:fs"
 import { FileSyncs } from "@chronik-effect/server/io/FileSyncs.ts"
 import { expect, onTestFinished, test, vi } from "vitest"

@@ -7,7 +7,7 @@ import { connectSocket } from "../../src/io/NetClient.ts"
 const at = (address: string) => [{ address, family: 4 }]
 const failure = (code: string) => Object.assign(new Error(code), { code })
 
-/** A name server that responds when the test says so. */
+/** A name server that responds when the test triggers it. */
 const slowServer = () => {
   const pending: Array<Parameters<Resolve>[1]> = []
   const names = new NameCache((_, done) => void pending.push(done))

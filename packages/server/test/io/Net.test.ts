@@ -11,7 +11,7 @@ const withPort = (receive: "onread" | "data", body: (listening: Listening) => Pr
     Effect.runPromise
   )
 
-/** Reads everything into `memory`, and writes what it read back when told so. */
+/** Reads everything into `memory`, and echoes it on request. */
 class Reader {
   readonly memory = new Uint8Array(1000)
   readonly socket: NetSocket

@@ -1,4 +1,4 @@
-/** A node that has nothing but its metadata: over the real WAL, or over a log that the test commits by hand. Tests only. */
+/** A node with only its metadata, over the real WAL or over a log that the test commits manually. Tests only. */
 import type { Command, CreateTopic } from "@chronik-effect/core/metadata/Command.ts"
 import type { Member } from "@chronik-effect/core/raft/Entry.ts"
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
@@ -34,7 +34,7 @@ export const startNode = (
     readonly wal?: Partial<WalOptions>
     readonly clusterId?: string
     readonly self?: Member
-    /** The other voters. What is sent to them is lost, and they say what the test lets them say. */
+    /** The other voters. Messages to them are lost, and the test scripts their messages. */
     readonly others?: ReadonlyArray<Member>
   } = {}
 ) =>
@@ -83,7 +83,7 @@ export const startNode = (
     return node
   })
 
-/** A log in memory. `commit` hands over what was proposed; with `auto` that happens at once. */
+/** An in-memory log. `commit` delivers the proposed commands. With `auto`, that happens immediately. */
 export class LogByHand {
   auto = true
   hasRoom = true
@@ -131,7 +131,7 @@ export class LogByHand {
     if (entries.length > 0) this.#sink?.committed(entries)
   }
 
-  /** Commits something that nobody here proposed. */
+  /** Commits a command that this node did not propose. */
   inject(payload: Uint8Array): void {
     const entry = { index: this.proposed.length, payload, ticket: undefined }
     this.proposed.push(entry)
@@ -155,7 +155,7 @@ export const layerByHand = (
     Layer.provideMerge(NodeConfig.layer(config))
   )
 
-/** Its directory has an id as Kafka writes them. */
+/** Its directory id has Kafka's format. */
 const PARTICIPANT: Member = { node: 1, directoryId: "AAAAAAAAAAAAAAAAAAAAAQ" }
 
 export const topicId = (n: number): string => `${String(n).padStart(20, "0")}AA`

@@ -15,7 +15,7 @@ import { framesOf, recycle } from "./MetadataWal.ts"
 
 const SNAPSHOTS = "/data/metadata"
 
-/** One of each kind of change, so that a restart has something of everything to bring back. */
+/** One change of each kind, so that a restart has to restore every kind of state. */
 const HISTORY: ReadonlyArray<Command> = [
   registration(1, 1),
   creation("a", 1, 3),
@@ -35,9 +35,9 @@ const HISTORY: ReadonlyArray<Command> = [
 ]
 
 const hex = (image: MetadataImage) => Buffer.from(encodeSnapshot(image)).toString("hex")
-/** Without the offset: each start adds an entry of the log's own. */
+/** Omits the offset, because each start appends a no-op entry. */
 const bytesOf = (node: MetadataNode) => hex(node.store.image().with({ offset: 0 }))
-/** The log's own first entry has index 1. */
+/** The log's initial no-op entry has index 1. */
 const FIRST_COMMAND = 2
 const replayAll = (commands: ReadonlyArray<Command>) =>
   commands
@@ -45,11 +45,11 @@ const replayAll = (commands: ReadonlyArray<Command>) =>
     .with({ offset: 0 })
 const proposeAll = (node: MetadataNode, commands: ReadonlyArray<Command>) =>
   Effect.forEach(commands, (command) => node.store.propose(command), { discard: true })
-/** The log of a node whose disk dies says so at length. */
+/** A node whose disk fails logs many errors. */
 const quietly = <A, E, R>(body: Effect.Effect<A, E, R>) =>
   Effect.provideService(body, References.MinimumLogLevel, "None")
 const snapshotNames = (disk: Disk["Service"]) => disk.list(SNAPSHOTS)
-/** As the settler calls it for a segment whose frames all lie below the log's end. */
+/** Called as the flusher would for a WAL segment whose records all precede the log's end. */
 const settleAll = (node: MetadataNode) => node.store.settle({ endAddress: node.wal.segments().at(-1)!.endAddress })
 
 describe("a restart", () => {
@@ -62,7 +62,7 @@ describe("a restart", () => {
       yield* first.close
       const second = yield* startNode(disk)
       expect(bytesOf(second)).toBe(before)
-      // And goes on where it stopped.
+      // The log continues where it stopped.
       expect(yield* second.store.propose({ _tag: "AllocateProducerIds", nodeId: 1, count: 1 })).toMatchObject({
         first: 1000
       })
@@ -104,14 +104,14 @@ describe("a restart", () => {
           survivor ??= disk.crash(seed)
           yield* Effect.exit(first.close)
           const second = yield* startNode(survivor.service)
-          // Behind the commands lies the first entry of the second term.
+          // The first entry of the second term follows the commands.
           const count = second.store.image().offset - FIRST_COMMAND - 1
           expect(count, `seed ${seed}`).toBeGreaterThanOrEqual(answered)
           expect(bytesOf(second), `seed ${seed}`).toBe(prefixes[count])
           ends.add(`${answered} ${count}`)
           yield* second.close
         }
-        // The crashes fell on different places, also between the write and its answer.
+        // The crashes hit different points, including between a write and its response.
         expect(ends.size).toBeGreaterThan(6)
       })
     )
@@ -129,7 +129,7 @@ describe("a restart", () => {
       }
       const last = yield* startNode(disk)
       expect(last.store.image().topicCount).toBe(8)
-      // Four lives of four entries, and the first entry of the fifth.
+      // Four runs of four entries each, and the first entry of the fifth run.
       expect(last.store.image().offset).toBe(4 * 4 + 2)
       expect(last.log.snapshotOffset()).toBe(12)
       yield* last.close

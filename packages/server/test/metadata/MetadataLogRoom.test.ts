@@ -8,7 +8,7 @@ import { DiskFaulty } from "../support/DiskFaulty.ts"
 import { creation, startNode } from "./MetadataHarness.ts"
 import { fillLog, fillSegment, framesOf, recycle, smallDisk } from "./MetadataWal.ts"
 
-/** The log of a node whose disk dies says so at length. */
+/** A node whose disk fails logs many errors. */
 const quietly = <A, E, R>(body: Effect.Effect<A, E, R>) =>
   Effect.provideService(body, References.MinimumLogLevel, "None")
 
@@ -41,7 +41,7 @@ describe("a vote in a segment that is recycled (rule 31)", () => {
           const survivor = disk.crash(seed)
           yield* Effect.exit(node.close)
           const again = yield* startNode(survivor.service)
-          // A power cut may bring the name of the recycled segment back, never take the copy.
+          // A power failure may restore the recycled segment's name, but never loses the copy.
           const vote = framesOf(again, FrameKind.Vote).at(-1)!
           expect(vote.term).toBe(1)
           expect(vote.address).toBeGreaterThanOrEqual(head!.startAddress)

@@ -31,7 +31,7 @@ describe("proposals over the WAL", () => {
         first: 0,
         count: 10
       })
-      // Behind the log's own first entry.
+      // After the log's initial no-op entry.
       expect(node.store.image().offset).toBe(4)
       expect(node.store.pending()).toBe(0)
       yield* node.close
@@ -112,7 +112,7 @@ describe("waiters", () => {
         yield* TestClock.adjust("1 millis")
         expect(yield* Fiber.join(waiting)).toMatchObject({ _tag: "MetadataError", reason: "timeout" })
         expect(store.pending()).toBe(0)
-        // The command was in the log all the same: it applies when the log goes on.
+        // The command did reach the log, so it is applied when the log resumes.
         log.commit()
         yield* store.awaitOffset(1)
         expect(store.image().topic("t")).toBeDefined()

@@ -1,4 +1,4 @@
-/** For tests of the metadata log: looks into the WAL of a node, fills it, and recycles it as the settler would. */
+/** Inspects a node's WAL, fills it, and recycles it as the flusher would. For tests of the metadata log. */
 import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
 import { METADATA_STREAM, readEntryFrame, readVoteFrame } from "@chronik-effect/server/metadata/RaftFrames.ts"
 import { expect } from "@effect/vitest"
@@ -12,7 +12,7 @@ interface FoundFrame {
   readonly address: number
 }
 
-/** What the node found in the WAL at its start. */
+/** Returns the WAL records that the node found at startup. */
 export const framesOf = (node: MetadataNode, ...kinds: ReadonlyArray<number>): ReadonlyArray<FoundFrame> => {
   const found: Array<FoundFrame> = []
   node.wal.recovered.frames((kind, stream, address, payload, at, length) => {
@@ -23,7 +23,7 @@ export const framesOf = (node: MetadataNode, ...kinds: ReadonlyArray<number>): R
   return found
 }
 
-/** A frame of another stream; false when there is no room for it. */
+/** Writes a WAL record of another log. Returns false if there is no space. */
 const fillSome = (node: MetadataNode, length: number): boolean => {
   const address = node.wal.reserve(FrameKind.HighWatermark, 7, length, 0)
   if (address < 0) return false
@@ -32,7 +32,7 @@ const fillSome = (node: MetadataNode, length: number): boolean => {
   return true
 }
 
-/** Until the segment of the start is sealed. */
+/** Writes until the initial segment is sealed. */
 export const fillSegment = (node: MetadataNode) =>
   Effect.gen(function* () {
     while (!node.wal.segments().some((segment) => segment.sealed)) {
@@ -48,7 +48,7 @@ export const smallDisk = () => {
   return disk.service
 }
 
-/** On a `smallDisk`, until not even the smallest frame finds room, and nothing under way can make any. */
+/** Fills a `smallDisk` until even the smallest WAL record does not fit and no pending work can free space. */
 export const fillLog = (node: MetadataNode) =>
   Effect.gen(function* () {
     let refusals = 0
@@ -58,11 +58,11 @@ export const fillLog = (node: MetadataNode) =>
       refusals = isPlaced ? 0 : refusals + 1
       yield* Effect.yieldNow
     }
-    // The fourth segment is made from the reserve.
+    // The fourth segment is created from the reserve.
     expect(node.wal.segments()).toHaveLength(4)
   })
 
-/** As the settler does with every sealed segment. */
+/** Recycles every sealed segment as the flusher does. */
 export const recycle = (node: MetadataNode) =>
   Effect.gen(function* () {
     const sealed = node.wal.segments().filter((segment) => segment.sealed)
@@ -74,7 +74,7 @@ export const recycle = (node: MetadataNode) =>
     yield* recycled(node)
   })
 
-/** The WAL recycles in the background what was released. */
+/** The WAL recycles released segments in the background. */
 const recycled = (node: MetadataNode) =>
   Effect.gen(function* () {
     for (let turn = 0; turn < 5_000 && node.wal.segments().filter((segment) => segment.sealed).length > 0; turn++) {

@@ -30,7 +30,7 @@ const entries = (first: number, last: number, term: number) =>
   Array.from({ length: last - first + 1 }, (_, n) => entry(first + n, term))
 const vote = (term: number, member = SELF): HardState => ({ term, vote: member })
 
-/** The frames of a log, 100 addresses apart, in front of some that are none of Raft's business. */
+/** Returns a log's WAL records, 100 addresses apart, followed by some that do not belong to Raft. */
 const visitAll = (frames: ReadonlyArray<Frame>, visit: FrameVisitor): void => {
   frames.forEach((frame, n) => {
     const kind = "index" in frame ? FrameKind.Metadata : FrameKind.Vote

@@ -13,10 +13,10 @@ const SELF = { node: 1, directoryId: "directory-1" }
 const BOOTSTRAP: Configuration = { voters: [SELF], learners: [] }
 const SEGMENT_BYTES = 1_000
 
-/** A WAL whose durability and room the test decides. Frames lie one behind the other, without blocks. */
+/** A WAL whose durability and free space the test controls. Its records are contiguous, without blocks. */
 class WalByHand {
   readonly segmentBytes = SEGMENT_BYTES
-  /** Frames that still find room. */
+  /** The number of WAL records that still fit. */
   room = Number.POSITIVE_INFINITY
   readonly #bytes = new Uint8Array(64 * 1024)
   readonly #reserved: Array<{ readonly kind: number; readonly address: number; readonly length: number }> = []
@@ -42,18 +42,18 @@ class WalByHand {
     return this.#durable
   }
 
-  /** Another stream takes the rest of the segment. */
+  /** Another log fills the rest of the segment. */
   fillSegment(): void {
     this.#end = (Math.floor(this.#end / SEGMENT_BYTES) + 1) * SEGMENT_BYTES
   }
 
-  /** The first `count` frames are on disk; all of them without a count. */
+  /** Makes the first `count` WAL records durable, or all of them by default. */
   sync(count = this.#reserved.length): void {
     const last = this.#reserved[count - 1]!
     this.#durable = last.address + last.length
   }
 
-  /** What each frame is, as the recovery would read it: `vote 1`, `noop 1@1`, `command 2@1`. */
+  /** Describes each WAL record as recovery would read it: `vote 1`, `noop 1@1`, `command 2@1`. */
   get found(): ReadonlyArray<string> {
     return this.#reserved.map(({ kind, address, length }) => {
       if (kind === FrameKind.Vote) return `vote ${readVoteFrame(this.#bytes, address, length).term}`
@@ -70,10 +70,10 @@ interface Shell {
   readonly shell: RaftShell
   readonly wal: WalByHand
   readonly raft: Raft
-  /** What the applier got, a call a list. */
+  /** The applier's input, one list per call. */
   readonly handed: Array<ReadonlyArray<string>>
   readonly told: Array<string>
-  /** How the applier's time passes, and who waits for the others' turn. */
+  /** The applier's clock, and the callbacks that wait for the next event-loop tick. */
   readonly time: { nowMs: number; readonly paused: Array<() => void> }
 }
 
@@ -187,7 +187,7 @@ describe("a proposal", () => {
     wal.sync()
     shell.durable()
     expect(handed.slice(1)).toEqual([["2 ticket 10"]])
-    // Another input of the same turn begins no slice.
+    // Another input in the same event-loop tick does not start a slice.
     shell.tick()
     expect([handed.length, time.paused.length]).toEqual([2, 1])
     time.paused.pop()!()

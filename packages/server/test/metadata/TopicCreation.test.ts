@@ -12,7 +12,7 @@ import { Effect } from "effect"
 import { ask, onCluster } from "../handlers/ClusterHarness.ts"
 import { creation, registration } from "./MetadataHarness.ts"
 
-/** What each API that changes the metadata answers for one change. */
+/** The result that each metadata-changing API returns for one change. */
 const change = Effect.gen(function* () {
   const create = yield* CreateTopics.make
   const remove = yield* DeleteTopics.make

@@ -4,10 +4,10 @@ import { type Client, Command, crcOf, type Rig, requestFrame, startRig, until } 
 
 const KIB = 1024
 const MIB = 1024 * KIB
-/** What stands before the payload in a frame of the client `test`. */
+/** The bytes before the payload in a frame from the client `test`. */
 const HEAD_BYTES = 14 + 4 + 5
 
-/** Nothing may be left behind by any test: no memory, no lease, no counted byte. */
+/** No test may leak memory, a lease or a counted byte. */
 async function settled({ listener, handler }: Rig): Promise<void> {
   await until("all memory comes back", () => !listener.hasReferences() && handler.leasesOut === 0)
   expect(handler.overReleased).toBe(0)

@@ -1,8 +1,8 @@
 /**
- * A listener on a real loopback port with a handler that does what each request's body says, and raw clients.
+ * A listener on a real loopback port, a handler that is scripted by each request's body, and raw clients.
  *
- * Body of a scripted request: command u8, size u32, then payload. The answer's body is the payload's CRC-32C (u32) followed
- * by zeros up to `size` bytes.
+ * The body of a scripted request is a command (u8), a size (u32) and a payload. The response body is the payload's
+ * CRC-32C (u32), padded with zeros to `size` bytes.
  */
 import * as net from "node:net"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
@@ -13,11 +13,11 @@ import { type Connection, type Lease, type Request, RequestHandler } from "../..
 export const Command = { ANSWER: 0, HOLD: 1, NOTHING: 2, THROW: 3, CLOSE: 4, RETAIN: 5, LEASED: 6 } as const
 
 export class ScriptedHandler {
-  /** Answers that wait to be given. */
+  /** Responses that are held back. */
   readonly held: Array<() => void> = []
   readonly seen: Array<Request> = []
   readonly closedIds: Array<number> = []
-  /** Decides about connections that come; all may by default. */
+  /** Decides whether to accept a new connection. All are accepted by default. */
   admitting: ((close: () => void) => boolean) | undefined
   leasesOut = 0
   overReleased = 0
@@ -26,7 +26,7 @@ export class ScriptedHandler {
     this.seen.push(request)
     switch (request.bytes[request.start]) {
       case Command.HOLD: {
-        // Its bytes are gone after this call: what the answer needs is read now.
+        // The request's bytes are released after this call, so everything that the response needs is read now.
         const script = read(request)
         this.held.push(() => this.answer(request, script, false))
         return
@@ -65,7 +65,7 @@ export class ScriptedHandler {
     view.setUint32(8, crc)
     if (!leased) {
       request.respond([frame])
-      // Without a lease the memory may be reused at once: whoever still reads it sends this.
+      // Without a lease, the memory may be reused immediately. Code that still reads it would send this filler.
       frame.fill(0xee)
       return
     }
@@ -135,7 +135,7 @@ export async function startRig(options: KafkaListenerOptions & { receive?: "onre
   }
 }
 
-/** What a client got back. */
+/** A response as a client received it. */
 export interface Answer {
   readonly correlationId: number
   readonly crc: number
@@ -186,7 +186,7 @@ export class Client {
   }
 }
 
-/** An unknown API by default: the floor below the handler must not care. */
+/** Uses an unknown API by default, because the layer below the handler must not depend on it. */
 export interface FrameOptions {
   readonly apiKey?: number
   readonly apiVersion?: number
@@ -215,7 +215,7 @@ export function requestFrame(correlationId: number, command: number, options: Fr
 
 export const crcOf = (payload: Uint8Array): number => crc32c(payload, 0, payload.length)
 
-/** Waits until the condition holds, looking again each time the event loop has turned. */
+/** Waits until the condition holds, checking once per event-loop tick. */
 export async function until(what: string, condition: () => boolean, timeoutMs = 20_000): Promise<void> {
   const deadline = performance.now() + timeoutMs
   while (!condition()) {

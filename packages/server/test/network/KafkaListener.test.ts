@@ -140,7 +140,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
       done++
     }
     await until("all are answered", () => clients.every((client) => client.answers.length === 4))
-    // Everybody may have had one read, and one a frame, on the way when the limit was reached.
+    // Each connection may have had one read in flight, and one connection a frame, when the limit was reached.
     expect(highest).toBeLessThanOrEqual(8 * MIB + 12 * 1.25 * MIB)
   })
 
@@ -166,7 +166,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
       halves.push(client)
     }
     await until("the limit is reached", () => listener.stats.connectionsPaused > 0)
-    // The first never goes on, the last does.
+    // The first connection never continues, but the last does.
     halves[3]!.send(large.subarray(2 * MIB))
     const other = await connect()
     other.send(requestFrame(7, Command.ANSWER))
@@ -257,7 +257,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     const [first, second] = [await connect(), await connect()]
     first.send(requestFrame(1, Command.ANSWER))
     await until("both have come", () => closers.length === 2)
-    // They count towards max.connections: a third is refused before it is looked at.
+    // They count toward max.connections, so a third is rejected before it is inspected.
     const third = await connect()
     await until("the third is closed", () => third.isClosed)
     expect([closers.length, first.isClosed, handler.seen.length]).toEqual([2, false, 0])

@@ -70,7 +70,7 @@ it("says what is wrong and never reads beyond the frame", () => {
   const frame = requestFrame(1, 0, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([1, 0, 3, 1, 2, 3]) })
   const header = new RequestHeader()
   const headerEnd = frame.length - BODY_BYTES
-  // Behind each cut lie the frame's true bytes: to read them would make the header complete.
+  // The frame's real bytes follow each truncation point, so reading past it would complete the header.
   for (let end = 4; end < headerEnd; end++) expect(header.read(frame, 4, end), `cut at ${end}`).toBeTypeOf("string")
   expect(header.read(frame, 4, headerEnd)).toBe(undefined)
 })

@@ -6,7 +6,7 @@ import { TestClock } from "effect/testing"
 
 const quiet = Effect.provide(Logger.layer([]))
 
-/** A registry of its own for each test. */
+/** Gives each test its own registry. */
 const withFibers = <A, E>(test: (fibers: FiberRegistry) => Effect.Effect<A, E, Scope.Scope>) => {
   const fibers = new FiberRegistry()
   return test(fibers).pipe(Effect.scoped, Effect.provideService(Fibers, fibers), quiet)

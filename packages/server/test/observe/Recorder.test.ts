@@ -92,7 +92,7 @@ describe("the flight recorder", () => {
       { node: 2, atMicros: now - 500 },
       { node: 3, atMicros: now - 100 }
     ])
-    // What is kept has it, too, when the rings have long been written over.
+    // A retained trace keeps it too, long after the ring buffers are overwritten.
     for (let i = 0; i < 20_000; i++) {
       recorder.landed(3_000 + i, now, now)
       recorder.acknowledged(9, 2, i, now)

@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest"
 
 const NOISE = new Prng(1).bytes(3_100_000)
 
-/** Sends payloads of these sizes in reads of at most `readBytes`; answers which memories were read into. */
+/** Sends payloads of these sizes in reads of at most `readBytes`, and returns the buffers that were read into. */
 const carry = (sizes: ReadonlyArray<number>, readBytes: number): ReadonlyArray<ArrayBufferLike> => {
   const payloads = sizes.map((size, i) => NOISE.subarray(i, i + size))
   const wire = concatBytes(payloads.flatMap((payload) => frame(FrameType.Payload, [payload])))

@@ -1,4 +1,4 @@
-/** One connection to a peer: when it is tried again. */
+/** When a connection to a peer is retried. */
 import { createServer } from "node:net"
 import { Clock, Deferred, Effect, Exit, Fiber } from "effect"
 import { expect, it } from "vitest"
@@ -36,7 +36,7 @@ it("a peer that is said to be there while an attempt fails is tried again at onc
       if (refusals++ === 0) void listen(port)
     }
   })
-  // Time stands still: no pause of the link's own ends.
+  // The clock is frozen, so the link's own backoff never expires.
   const real = await Effect.runPromise(Effect.clockWith(Effect.succeed))
   const clock: Clock.Clock = Object.create(real, { sleep: { value: () => Effect.never } })
   const running = Effect.runFork(Effect.provideService(link.run, Clock.Clock, clock))

@@ -81,7 +81,7 @@ class TestNode {
     this.peers.reach(others.map(([node, other]) => ({ node, host: "127.0.0.1", port: other.peers.port })))
   }
 
-  /** Completes when it is true, after any event of this node. */
+  /** Completes once the condition holds. It is checked after every event of this node. */
   until(condition: () => boolean): Promise<void> {
     const done = Deferred.makeUnsafe<void>()
     this.#watchers.push({ until: condition, done })
@@ -144,7 +144,7 @@ describe("peers", () => {
         .on("error", () => {})
         .resume()
       await once(socket, "connect")
-      // The length of a frame, and then a byte of it before each sweep.
+      // Sends a frame's length, and then one byte of it before each sweep.
       socket.write(Uint8Array.of(0, 0, 15, 0))
       await vi.waitFor(
         () => {
@@ -169,7 +169,7 @@ describe("peers", () => {
         id: 1,
         command: { _tag: "DeleteTopic", topicId: TOPIC }
       })
-      // Larger than a read of the socket, and than the memory that reads go to.
+      // Larger than one socket read and than the read buffer.
       const data = new Uint8Array(1_500_000).map((_, i) => i % 251)
       let sent = 0
       for (let i = 0; i < 3; i++) one.peers.send(2, "replica", frameOf(data), () => sent++)
@@ -198,7 +198,7 @@ describe("peers", () => {
     await two.stop()
     await one.until(() => one.disconnected.length >= 2)
     expect(one.peers.isConnected(2)).toBe(false)
-    // Nothing listens there: more than a broken connection says.
+    // A refused connection is stronger evidence than a broken one.
     await one.until(() => one.gone.includes(2))
     let dropped = 0
     one.peers.send(2, "replica", frameOf(new Uint8Array(10)), () => dropped++)
@@ -236,7 +236,7 @@ describe("peers", () => {
       one.reach([2, two])
       const says = (node: TestNode) => () => node.log.some((line) => line.includes(sentence))
       if (sentence.startsWith("Node 1")) {
-        // The called node finds it out, and its sentence is what the caller logs.
+        // The accepting node detects the mismatch, and the connecting node logs its message.
         await two.until(says(two))
         await one.until(says(one))
       } else {
@@ -291,7 +291,7 @@ describe("peers", () => {
     await withNodes(nodes, async () => {
       one.reach([2, two])
       await one.until(() => one.connected.length === 1)
-      // As a node does that hears of new metadata in the same moment.
+      // As a node does if it receives new metadata at the same moment.
       one.peers.handle({ ...one.handler, disconnected: () => one.reach([3, three], [4, four]) })
       one.reach([3, three])
       const links = (node: number) =>
@@ -304,7 +304,7 @@ describe("peers", () => {
     const free = await TestNode.start(2)
     const { port } = free.peers
     await free.stop()
-    // Time stands still for the first node: no pause of its own ends.
+    // The first node's clock is frozen, so its own backoff never expires.
     const real = await Effect.runPromise(Effect.clockWith(Effect.succeed))
     const clock: Clock.Clock = Object.create(real, { sleep: { value: () => Effect.never } })
     const one = await TestNode.start(1, { clock })

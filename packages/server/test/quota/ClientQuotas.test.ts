@@ -119,7 +119,7 @@ describe("ClientQuotas", () => {
           yield* TestClock.adjust(pauseMs + 1)
           expect(client.isMuted).toBe(false)
         })
-        // What an idle client may use at once: ten seconds' worth.
+        // An idle client's burst is ten seconds' worth.
         while (sent < 11 * MB) yield* send
         const [from, before] = [now, sent]
         while (now < from + 5 * 11_000) yield* send
@@ -174,7 +174,7 @@ describe("ClientQuotas", () => {
         expect(quotas.produced(new Client("d"), 6000)).toBe(0)
         expect(quotas.produced(new Client("e"), 6000)).toBe(0)
         expect(quotas.produced(new Client("d"), 6000)).toBe(2000)
-        // Who does not name himself is the client "".
+        // A client without an id is the client "".
         expect(quotas.produced(new Client(null), 11_000)).toBe(1000)
       })
     )
@@ -188,7 +188,7 @@ describe("ClientQuotas", () => {
         yield* store.propose(quota(PRODUCE, 1000, ["user", "ANONYMOUS"]))
         expect(quotas.produced(client, 10_001)).toBe(1)
         yield* store.propose(quota(PRODUCE, null, ["user", "ANONYMOUS"]))
-        // Back at the old one, with what was used of it.
+        // Back to the old quota, with its recorded usage.
         expect(quotas.produced(client, 0)).toBe(100)
         yield* store.propose(quota(PRODUCE, null, ["client-id", "c"]))
         expect([quotas.active.produce, quotas.produced(client, 1e9)]).toEqual([false, 0])

@@ -22,7 +22,7 @@ const services = Effect.gen(function* () {
   return { proposer: Context.get(built, BatchProposer), events: Context.get(built, WalEvents) }
 })
 
-/** An owner that notes what it is told. */
+/** An owner that records its notifications. */
 const noting = (name: string, told: Array<string>) => ({
   durable: (endOffset: number) => void told.push(`${name} ${endOffset}`),
   failed: () => void told.push(`${name} failed`)
@@ -66,7 +66,7 @@ describe("BatchProposer", () => {
           answers.send(partition, `${i}`, batchOf(1))
           yield* turns(2)
         }
-        // Two are in flight; the other sixty and more share the third.
+        // Two group commits are in flight, and the other sixty-odd batches share the third.
         expect(disk.pendingSyncs.length).toBe(2)
         disk.manualSyncs = false
         while (disk.pendingSyncs.length > 0) disk.finishSync()
@@ -106,7 +106,7 @@ describe("BatchProposer", () => {
         proposer.register(1, {
           durable: (endOffset) => {
             told.push(`a ${endOffset}`)
-            // The next one comes while this one is being looked at; then the committer uses its arrays again.
+            // The next notification arrives while this one is being processed. Then the committer reuses its arrays.
             if (endOffset !== 1) return
             const ends = [2]
             events.committed(notification(streams, ends))

@@ -8,7 +8,7 @@ import { describe, expect, it } from "vitest"
 const MIB = 1024 * 1024
 const data = new Uint8Array(MIB)
 
-/** The `i`th of a partition; `isNew`: the leader waits for it. */
+/** Creates the `i`th append request of a partition. With `isNew`, the leader is waiting for it. */
 const frameOf = (partition: number, i: number, isNew: boolean, batch = data): Frame<Uint8Array> => {
   const point = (offset: number) => ({ epoch: 0, offset })
   return {
@@ -85,7 +85,7 @@ describe("frames that cannot be taken yet", () => {
       queue.receive(frameOf(0, 0, false))
       queue.receive(frameOf(1, 7, true))
       expect(taken).toEqual(["1:7"])
-      // Behind one that waits.
+      // Queued behind a waiting request.
       queue.receive(frameOf(0, 1, true))
       await progress()
       expect(taken).toEqual(["1:7"])

@@ -11,7 +11,7 @@ const rounds = async (count: number): Promise<void> => {
   for (let i = 0; i < count; i++) await new Promise<void>((resolve) => nextRound(resolve))
 }
 
-/** A node as far as it reads for peers: whatever happens, all that follows is done at the end of the same turn. */
+/** The part of a node that reads for peers. All follow-up work runs at the end of the same event-loop tick. */
 class Node {
   readonly reads = new HistoryReads()
   readonly readable = new Map<Log, number>()
@@ -35,7 +35,7 @@ class Node {
   }
 }
 
-/** A log with more to send than there is room for: reads whenever it may. */
+/** A log with more to send than the budget allows. It reads whenever it may. */
 class Log implements HistoryReader {
   readonly #node: Node
   unconfirmed = 0
@@ -83,7 +83,7 @@ describe("what replicas that catch up are sent", () => {
       for (const log of logs) log.readable(3)
       await rounds(100)
       expect(sum()).toBe(PEER_BYTES_MAX)
-      // Another peer has a bound of its own.
+      // Each peer has its own limit.
       const other = new Log(node)
       other.readable(2)
       await rounds(2)

@@ -1,4 +1,4 @@
-/** A WAL, partition logs and the batch proposer on a simulated disk, and partitions made by hand. Tests only. */
+/** A WAL, partition logs and the batch proposer on a simulated disk, with manually created partitions. Tests only. */
 
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -20,7 +20,7 @@ import type { DiskFaulty } from "../support/DiskFaulty.ts"
 export interface Node {
   readonly wal: Wal["Service"]
   readonly proposer: BatchProposer["Service"]
-  /** Each stream once. */
+  /** Call once per log id. */
   readonly partition: (stream: number, leaderEpoch?: number) => Partition
 }
 
@@ -82,11 +82,11 @@ export const startNode = (
     }
   })
 
-/** Runs a test in a scope of its own, without logs. */
+/** Runs a test in its own scope, with logging disabled. */
 export const run = <A>(effect: Effect.Effect<A, unknown, Scope.Scope>): Promise<A> =>
   Effect.runPromise(Effect.scoped(effect).pipe(Effect.provide(Logger.layer([]))))
 
-/** What became of appends, in the order in which it was told: `sender: code@offset`. */
+/** Append results in the order of notification, as `sender: code@offset`. */
 export class Answers {
   readonly told: Array<string> = []
   copied = 0
@@ -107,7 +107,7 @@ export const batchOf = (records: number, bytes = 40, producer?: { readonly id: n
     producer === undefined ? {} : { producerId: producer.id, producerEpoch: 0, baseSequence: producer.sequence }
   )
 
-/** Base offsets of what a reader gets of all that is committed. */
+/** Returns the base offsets of all committed batches, as a reader gets them. */
 export const readOffsets = (partition: Partition): ReadonlyArray<number> => {
   const offsets: Array<number> = []
   let at = partition.logStartOffset

@@ -24,7 +24,10 @@ const batchAt = (baseOffset: number, records: number, epoch = 0): Batch<Uint8Arr
   return { epoch, baseOffset, endOffset: baseOffset + records, data }
 }
 
-/** A replica over a real store; the machine's writes are the test's. `readable`: a follower's records are at hand. */
+/**
+ * A replica over a real store, with the test supplying the state machine's writes. `readable` signals that a follower's
+ * records are available.
+ */
 const replicaOn = (world: World, readable: () => void = () => {}) =>
   Effect.gen(function* () {
     const context = yield* Effect.context<never>()
@@ -43,7 +46,7 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
     return { store, replica, write, writes }
   })
 
-/** What a follower would be sent: [base, end) of each batch. */
+/** Returns the [base, end) range of each batch that a follower would be sent. */
 const sent = (replica: PartitionReplica, from: number, limit: number) =>
   replica
     .read({
@@ -137,7 +140,7 @@ describe("a replica's log", () => {
           hasRoom = true
           yield* writes.written
           yield* world.wal.flushed
-          // Before the note of the drop has found room, too.
+          // This also holds before the drop record has found space in the WAL.
           const next = disk.crash(1)
           yield* world.close
           const again = yield* start(next.service)
@@ -156,7 +159,7 @@ describe("a replica's log", () => {
           const world = yield* start(disk.service)
           const { store, write } = yield* replicaOn(world)
           write({ _tag: "Batches", batches: [batchAt(0, 5)], endOffset: 5 })
-          // The leader has deleted these records: nobody else knows of them.
+          // The leader has deleted these records, and no other replica knows of them.
           const batch = makeBatch({ records: 2, bytes: 40, producer: { id: 7, epoch: 0, sequence: 4 } })
           const leader = new ProducerState()
           leader.appended(batch, 0, 48, 0)
@@ -196,7 +199,7 @@ describe("a replica's log", () => {
       )
     ))
 
-  /** Five records in a file that nobody has read for long, and a follower that lacks them. */
+  /** Five records in a segment file that has not been read recently, and a follower that lacks them. */
   const withColdFile = (
     refuse: DiskFaulty["refuse"],
     use: (replica: PartitionReplica, told: { readable: number }, leased: () => number) => Effect.Effect<void>
@@ -225,7 +228,7 @@ describe("a replica's log", () => {
       (replica, told) =>
         Effect.gen(function* () {
           yield* turns(50)
-          // Not at once: a disk that refuses must not be asked without end.
+          // Not immediately: a failing disk must not be retried in a tight loop.
           expect([reads, told.readable]).toEqual([1, 0])
           yield* TestClock.adjust(1_000)
           expect(told.readable).toBe(1)

@@ -13,7 +13,7 @@ import { Answers, batchOf, run, startNode, turns, until } from "./PartitionHarne
 const SELF = { node: 1, directoryId: "here" }
 const OTHER = { node: 2, directoryId: "there" }
 
-/** Counts, and ends what would go on for ever. */
+/** Counts calls, and stops what would otherwise loop forever. */
 class Waiting extends Set<Pause> {
   begun = 0
 
@@ -23,7 +23,7 @@ class Waiting extends Set<Pause> {
   }
 }
 
-/** A leader that is the whole quorum, with the way to the controller in the test's hands. */
+/** A leader that is the whole quorum. The test controls its contact with the controller. */
 const lead = (waitMsMax: number) =>
   Effect.gen(function* () {
     const node = yield* startNode(new DiskFaulty(1))
@@ -123,7 +123,7 @@ describe("a leader that may take no records at the moment", () => {
         yield* turns(20)
         expect(answers.told).toEqual(["a: at 0"])
         world.cutOff = false
-        // It comes behind those that wait, although nothing is in its way.
+        // It queues behind the waiting appends, although nothing blocks it.
         send("d")
         lookAgain(world.waiting)
         yield* until("all are answered", () => answers.told.length === 4)
@@ -146,7 +146,7 @@ describe("a leader that may take no records at the moment", () => {
         send("d")
         yield* until("it is answered", () => answers.told.length === 4)
         expect(answers.told[3]).toBe("d: at 0")
-        // The next time is as long as the first.
+        // The next pause may last as long as the first.
         world.cutOff = true
         send("e")
         expect(answers.told.length).toBe(4)
@@ -192,7 +192,7 @@ describe("a leader that may take no records at the moment", () => {
         world.cutOff = true
         const refused = yield* Effect.flip(partition.appendBatch(batchOf(1)))
         expect(refused.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        // Also where a client's wait.
+        // This also holds where a client's appends would wait.
         send("a")
         const behind = yield* Effect.flip(partition.appendBatch(batchOf(1)))
         expect(behind.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -209,13 +209,13 @@ describe("a leader that may take no records at the moment", () => {
         send("a")
         yield* until("somebody waits", () => world.waiting.size === 1)
         expect(answers.told).toEqual([])
-        // The controller is heard of meanwhile: that ends no hand-over, and each looks once.
+        // Contact with the controller in the meantime does not end a leadership transfer, and each waiter checks once.
         const before = world.waiting.begun
         lookAgain(world.waiting)
         yield* turns(20)
         expect(world.waiting.begun).toBe(before + 1)
         expect(world.waiting.size).toBe(1)
-        // Nobody answers for the other one.
+        // The other partition gets no response.
         replica.tick(100)
         expect(world.isGivenUp).toBe(true)
         partition.goOn()
@@ -225,7 +225,7 @@ describe("a leader that may take no records at the moment", () => {
     ))
 })
 
-/** For what a timer does: `until` gives way to other fibers only. */
+/** Waits for a timer's work. `until` only yields to other fibers. */
 const untilLater = async (holds: () => boolean): Promise<void> => {
   while (!holds()) await new Promise((resolve) => setImmediate(resolve))
 }

@@ -1,4 +1,4 @@
-/** Writes of machines reach the log in the order in which they were made, whatever its room. */
+/** State machine writes reach the log in the order in which they were made, even under backpressure. */
 import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.ts"
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Deferred, Effect, Queue } from "effect"

@@ -14,10 +14,10 @@ import { Effect, Queue } from "effect"
 import { TestClock } from "effect/testing"
 import { appendWaiting, DATA, makeBatch, openStream, start } from "../storage/log/PartitionStoreWorld.ts"
 
-/** `SavedRecords` only hands it back. */
+/** `SavedRecords` only passes it back. */
 const FRAME = { _tag: "Frame", batches: [] } as unknown as Frame<Uint8Array>
 
-/** `truncated/` has room for two saves of the one record. */
+/** `truncated/` has space for two saved copies of the record. */
 const setUp = Effect.gen(function* () {
   const disk = DiskMemory.make()
   const world = yield* Effect.acquireRelease(start(disk), ({ close }) => close)

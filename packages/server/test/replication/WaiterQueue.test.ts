@@ -64,7 +64,7 @@ describe("WaiterQueue", () => {
   it("fails those who wait now, and not who begins to wait because of that", () => {
     const told = new Told()
     const queue = new WaiterQueue()
-    // A leader that has begun its next epoch takes the same records again at once.
+    // A leader that has started its next epoch accepts the same records again immediately.
     const again = new Append(
       { copied: () => {}, appended: () => queue.push(told.append(8)) },
       undefined,

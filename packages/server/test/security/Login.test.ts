@@ -1,4 +1,4 @@
-/** What clients do not do by themselves: logging in again, as somebody else, too late or not at all. */
+/** Cases that real clients do not produce: re-authenticating as another user, too late, or not at all. */
 import { once } from "node:events"
 import { writeFileSync } from "node:fs"
 import { connect as connectSocket, type Socket } from "node:net"
@@ -22,7 +22,7 @@ import { RequestHandler } from "../../src/network/RequestHandler.ts"
 const ALICE = { user: "alice", password: "secret" }
 const USERS = { alice: "secret", bob: "secret" }
 
-/** A connection on which nobody has logged in yet. */
+/** An unauthenticated connection. */
 const connected = async <A, E>(
   port: number,
   use: (connection: Connection) => Effect.Effect<A, E, Scope.Scope>
@@ -62,7 +62,7 @@ it("says for how long a login holds, and ends the connection after that", async 
       yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism: "PLAIN" })
       const authBytes = new TextEncoder().encode("\0alice\0secret")
       const { sessionLifetimeMs } = yield* connection.request(SaslAuthenticateApi, { authBytes })
-      // Asks until it is refused.
+      // Sends requests until one is rejected.
       const end = yield* Effect.flip(Effect.forever(metadata(connection)))
       return { sessionLifetimeMs, end: end.kind }
     })

@@ -124,7 +124,7 @@ it("derives no key for a PLAIN login whose connection the broker closed while it
   await Effect.gen(function* () {
     yield* attempt("first")
     yield* attempt("waiting")
-    // The quickest way to make the broker close both; a login timeout or an eviction does the same.
+    // The quickest way to make the broker close both. An authentication timeout or an eviction does the same.
     yield* Effect.promise(() => broker.close())
     yield* Deferred.succeed(release, undefined)
     yield* Effect.promise(() => setImmediate())

@@ -1,15 +1,15 @@
 /**
- * A disk that forgets and refuses, for tests of everything that must survive one.
+ * A simulated disk that loses unsynced data and fails operations, for tests of code that must survive both.
  *
- * **What a crash leaves.** Written bytes reach the medium at the sync that follows them; until then each 512-byte sector of
- * each write survives or not by itself, in any order, as the seed says. The same for names: a creation, rename or removal
- * that no sync of the directory followed survives or not, in order or by itself. A sync that fails loses what it was to
- * save, and the next one says that all is well, as kernels do.
+ * **Crashes.** Written bytes reach the medium at the next sync. Until then, each 512-byte sector of each write
+ * independently survives or not, as the seed determines. The same holds for names: a creation, rename or removal
+ * without a later directory sync may be lost, in order or independently. As in real kernels, a failed sync loses its
+ * data, and the next sync reports success.
  *
- * **What it refuses.** `refuse` is asked before each operation and may name an error code. `ESHORT` on a write leaves its
- * first half. `capacityBytes` bounds what `allocate` and growing writes may take.
+ * **Errors.** `refuse` is called before each operation and may return an error code. `ESHORT` on a write leaves its
+ * first half. `capacityBytes` limits the space that `allocate` and growing writes may use.
  *
- * Syncs end after some turns of the event loop, drawn from the seed, or only by `finishSync` when `manualSyncs` is set.
+ * Syncs complete after a seeded number of event-loop ticks, or only through `finishSync` if `manualSyncs` is set.
  */
 
 import { crc32 } from "node:zlib"
@@ -25,7 +25,7 @@ interface Write {
   readonly bytes: Uint8Array
 }
 
-/** What a name points to. `now` is the page cache, `durable` the medium. */
+/** The file that a name points to. `now` is the page cache, and `durable` is the medium. */
 interface Inode {
   readonly now: MemoryPages
   readonly durable: MemoryPages
@@ -40,7 +40,7 @@ interface Naming {
 interface PendingSync {
   readonly inode: Inode
   readonly path: string
-  /** Of the last of the writes that it is to save. */
+  /** Identifies the last write that the sync covers. */
   readonly operation: DiskOperation | undefined
   readonly writes: ReadonlyArray<Write>
   readonly done: (error: DiskError | undefined) => void
@@ -54,12 +54,12 @@ export class DiskFaulty {
   refuse: (operation: DiskOperation, path: string) => string | undefined = () => undefined
   manualSyncs = false
   capacityBytes = Number.POSITIVE_INFINITY
-  /** Counted: writes, allocations, syncs begun, syncs ended, changes of names. */
+  /** The number of writes, allocations, sync starts, sync completions and name changes. */
   operations = 0
   /** Called after each counted operation; may call `crash`. */
   onOperation: () => void = () => {}
   readonly pendingSyncs: Array<PendingSync> = []
-  /** Most syncs that were under way at once. */
+  /** The maximum number of concurrent syncs. */
   mostSyncs = 0
 
   readonly #random: Prng
@@ -82,18 +82,18 @@ export class DiskFaulty {
     return !this.#dead
   }
 
-  /** The disk as the next start finds it. This one refuses everything from now on, and syncs under way fail. */
+  /** Returns the disk as the next start finds it. This disk rejects everything from now on, and pending syncs fail. */
   crash(seed: number): DiskFaulty {
     const image = this.image(seed)
     this.#die()
     return image
   }
 
-  /** What a crash now would leave; this disk lives on. */
+  /** Returns what a crash would leave now. This disk keeps working. */
   image(seed: number): DiskFaulty {
     const random = new Prng(seed)
     const names = new Map(this.#durableNames)
-    // Journaling file systems keep a prefix; nothing obliges others to.
+    // Journaling file systems keep a prefix, but other file systems need not.
     const share = random.pick([0, 0.5, 1])
     const prefix = random.chance(0.5) ? random.below(this.#namings.length + 1) : -1
     this.#namings.forEach((naming, index) => {
@@ -109,7 +109,10 @@ export class DiskFaulty {
     return new DiskFaulty(seed, result, new Set(this.#directories))
   }
 
-  /** The process dies, the kernel lives: the next start finds the page cache, and what was not synced still is not. */
+  /**
+   * Simulates a process crash without a kernel crash. The next start sees the page cache, and unsynced data stays
+   * unsynced.
+   */
   kill(seed: number): DiskFaulty {
     const next = new DiskFaulty(seed, new Map(this.#names), new Set(this.#directories))
     next.#durableNames = new Map(this.#durableNames)
@@ -123,10 +126,10 @@ export class DiskFaulty {
     for (const sync of this.pendingSyncs.splice(0)) sync.done(this.#error("datasync", sync.path, "EIO"))
   }
 
-  /** Ends the n-th sync under way, with an error if a code is given. */
+  /** Completes the nth pending sync, with an error if a code is given. */
   finishSync(index = 0, code?: string): void {
     const [sync] = this.pendingSyncs.splice(index, 1)
-    if (sync === undefined) throw new Error(`no sync number ${index} is under way`)
+    if (sync === undefined) throw new Error(`sync number ${index} is not pending`)
     // Another sync may have saved some of them meanwhile, and later writes over them.
     const writes = sync.inode.unsynced.filter((write) => sync.writes.includes(write))
     if (code === undefined) this.#settle(sync.inode, writes)
@@ -193,7 +196,7 @@ export class DiskFaulty {
     setImmediate(() => end(this.#random.below(4)))
   }
 
-  /** It reaches the page cache at some moment before the answer, which comes in a later turn. */
+  /** The data reaches the page cache at some point before the completion, which comes in a later event-loop tick. */
   #writeLater(run: () => void, done: (error: DiskError | undefined) => void): void {
     setImmediate(() => {
       try {
@@ -253,7 +256,7 @@ export class DiskFaulty {
   }
 
   #syncNames(directory: string): void {
-    // Changes of names reach the journal in order, whichever directory they are of.
+    // Name changes reach the journal in order, across all directories.
     const last = this.#namings.findLastIndex((naming) => naming.directory === directory)
     for (const naming of this.#namings.splice(0, last + 1)) naming.apply(this.#durableNames)
     this.#counted()
@@ -331,10 +334,10 @@ export class DiskFaulty {
   }
 }
 
-/** The medium after a crash: of the writes not yet synced, some sectors. */
+/** Returns the medium after a crash, with some sectors of the unsynced writes. */
 function survive(inode: Inode, random: Prng): Inode {
   const medium = inode.durable.copy()
-  // All, none, or each sector by itself: the extremes are likelier than a coin would make them.
+  // Keeps all sectors, none, or each independently. This makes the extremes more likely than coin flips would.
   const share = [0, 1, 0.5, 0.9][random.below(4)]!
   for (const { position, bytes } of inode.unsynced) {
     const end = position + bytes.length

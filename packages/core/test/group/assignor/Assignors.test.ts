@@ -1,4 +1,4 @@
-/** Laws of the server-side assignors, for any members, subscriptions and last targets. */
+/** Properties of the server-side assignors, for any members, subscriptions and previous target assignments. */
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import type { Assignment, Assignor, AssignorInput, AssignorMember } from "../../../src/group/assignor/Assignor.ts"
@@ -7,9 +7,9 @@ import { uniformAssignor } from "../../../src/group/assignor/UniformAssignor.ts"
 import type { Partitions } from "../../../src/group/consumer/ConsumerRecord.ts"
 
 interface Shape {
-  /** Partitions of each topic. */
+  /** The partition count of each topic. */
   readonly topics: ReadonlyArray<number>
-  /** Of each member, which topics it subscribes to. */
+  /** The topics that each member subscribes to. */
   readonly members: ReadonlyArray<ReadonlyArray<boolean>>
 }
 
@@ -50,7 +50,7 @@ const keysOf = (partitions: Partitions): ReadonlyArray<string> =>
 
 const sizeOf = (partitions: Partitions): number => [...partitions.values()].reduce((sum, list) => sum + list.length, 0)
 
-/** Everything that anybody subscribes to is given to exactly one of its subscribers, and to nobody else. */
+/** Checks that every subscribed partition is assigned to exactly one of its subscribers and to no other member. */
 const expectComplete = ({ members, topics }: AssignorInput, assignment: Assignment): void => {
   expect([...assignment.keys()].sort()).toEqual(members.map(({ memberId }) => memberId).sort())
   const given = new Map<string, string>()
@@ -98,7 +98,7 @@ for (const [name, assignor] of [
         fc.property(shape, shape, (before, after) => {
           const first = assignor(inputOf(before))
           expectComplete(inputOf(before), first)
-          // Whatever the last target was of: topics may have gone, shrunk subscriptions, other members.
+          // The previous target may be outdated: topics, subscriptions and members may all have changed.
           expectComplete(inputOf(after, first), assignor(inputOf(after, first)))
         })
       )

@@ -1,4 +1,4 @@
-/** What a client can make a consumer group hold, and what it is told beyond that. */
+/** Limits on the state that a client can make a consumer group hold, and the errors beyond those limits. */
 import { expect, test } from "vitest"
 import { ZERO_UUID } from "../../../src/base/Uuid.ts"
 import type { ConsumerHeartbeatCommand, GroupResult } from "../../../src/group/Commands.ts"

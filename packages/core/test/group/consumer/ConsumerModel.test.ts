@@ -1,6 +1,6 @@
 /**
- * Seeded histories of a group of the consumer protocol, and of one that both protocols share (`ConsumerModel.ts`).
- * `RUNS=2000` makes more of them, `SEED=7` those of a seed.
+ * Seeded histories of a consumer protocol group, and of a group that mixes both protocols (`ConsumerModel.ts`).
+ * `RUNS=2000` runs more histories, and `SEED=7` selects a seed.
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
@@ -88,10 +88,10 @@ const run = (model: ConsumerModel, steps: ReadonlyArray<Step>): void => {
 const subscriptionOf = (client: ModelClient, choice: number) =>
   SUBSCRIPTIONS[choice % (client instanceof ClassicClient ? 4 : SUBSCRIPTIONS.length)]!
 
-/** Sessions of processes that are gone, a rebalance timeout for who is slow, regexes that are looked at each 10 s. */
+/** Covers the sessions of exited processes, a rebalance timeout for slow members, and the 10 s regex refresh. */
 const SETTLE_MS = 120_000
 
-/** Regexes are looked at each 10 s, then two heartbeats to give up and one to take. */
+/** Regexes are refreshed every 10 s. Then it takes two heartbeats to revoke a partition and one to assign it. */
 const GROWTH_SEEN_MS = 30_000
 
 const consumers = (): ReadonlyArray<ModelClient> =>
@@ -114,7 +114,7 @@ const histories = (clients: () => ReadonlyArray<ModelClient>, numRuns: number): 
       run(model, steps)
       model.settle(SETTLE_MS)
       model.expectSettled()
-      // Nobody moves any more: a topic that grows is noticed all the same.
+      // A topic that grows is noticed even if no member changes.
       model.setTopic("t", (model.topics.topic("t")?.partitions ?? 0) + 2)
       model.settle(GROWTH_SEEN_MS)
       model.expectSettled()

@@ -1,12 +1,12 @@
 /**
- * A world of clients and one group machine, whose log lags, fails and survives restarts. Whatever happens, after each step:
+ * A model of clients and one group state machine, whose log lags, fails and survives restarts. After each step:
  *
- * 1. no two clients own a partition at once, as far as both were heard of lately;
- * 2. the group's epochs never fall while it lives;
- * 3. what is remembered is what the log says, whenever nothing is on its way into it;
- * 4. the group's state is consistent in itself.
+ * 1. no two recently active clients own the same partition;
+ * 2. the group's epochs never decrease while it exists;
+ * 3. the in-memory state matches the log whenever no write is pending;
+ * 4. the group's state is internally consistent.
  *
- * And when events stop, everybody is stable soon, and owns what it shall have.
+ * Once events stop, every member soon becomes stable and owns its target assignment.
  */
 import { expect } from "vitest"
 import type { Answer, Decision } from "../../../src/coordinator/Decision.ts"
@@ -46,11 +46,11 @@ export class ConsumerModel {
   #ticket = 0
   #named = 0
   readonly #asked = new Map<number, ModelClient>()
-  /** Answers to these are lost on the way. */
+  /** The responses to these requests are lost. */
   readonly #dropped = new Set<number>()
   /**
-   * Classic members whose session had ended before they joined again. A consumer group takes them in under their old id, as
-   * Kafka does, so they learn from their next assignment only that what they owned is another's.
+   * Classic members whose session expired before they rejoined. Like Kafka, a consumer group accepts them under their
+   * old id, so only their next assignment tells them that their partitions have moved.
    */
   readonly #lapsed = new Set<ModelClient>()
   #epoch = 0
@@ -84,7 +84,7 @@ export class ConsumerModel {
     this.#hold(command)
   }
 
-  /** The client's next request; its answer may be lost. */
+  /** Sends the client's next request. The response may be lost. */
   ask(client: ModelClient, command: GroupCommand, answerLost: boolean): void {
     if (command._tag === "Join" && client.owned.size > 0) {
       if (this.machine.consumerGroup(GROUP)?.members.has(command.memberId) === false) this.#lapsed.add(client)
@@ -123,7 +123,7 @@ export class ConsumerModel {
     }
   }
 
-  /** The decision at `index` fails, and with it those that were built on it; the others are committed. */
+  /** Fails the decision at `index` and those that depend on it, and commits the others. */
   failOne(index: number): void {
     const held = this.#held
     this.#held = []
@@ -134,7 +134,7 @@ export class ConsumerModel {
     }
   }
 
-  /** The decision at `index` is too large for one batch: its beginning is committed, its end is not. */
+  /** The decision at `index` is too large for one batch, and only its first part is committed. */
   failPart(index: number): void {
     const held = this.#held
     this.#held = []
@@ -154,7 +154,10 @@ export class ConsumerModel {
     }
   }
 
-  /** The node dies and comes back: what was on its way is in the log up to `kept` decisions and a bit, and nobody is answered. */
+  /**
+   * Crashes and restarts the node. `kept` pending decisions and part of the next reach the log, and no responses are
+   * sent.
+   */
   crash(kept: number, compacts: boolean): void {
     for (const { decision } of this.#held.slice(0, kept)) this.#append(decision.records)
     const cut = this.#held[kept]?.decision.records ?? []
@@ -179,7 +182,7 @@ export class ConsumerModel {
     }
   }
 
-  /** From a group's first record to its tombstone; a group that is made anew begins anew. */
+  /** Tracked from a group's first record to its tombstone. A recreated group starts from scratch. */
   #checkEpochs(record: GroupRecord): void {
     if (record._tag === "ConsumerGroupMetadata") {
       if (record.value !== null) expect(record.value.epoch, "the group's epoch").toBeGreaterThanOrEqual(this.#epoch)
@@ -225,7 +228,7 @@ export class ConsumerModel {
     client.lost()
   }
 
-  /** Time passes; what expires meanwhile is committed at once. */
+  /** Advances time. Expirations are committed immediately. */
   pass(ms: number): void {
     const until = this.now + ms
     for (
@@ -263,7 +266,7 @@ export class ConsumerModel {
   #checkOwners(): void {
     const owners = new Map<string, string>()
     for (const client of this.clients) {
-      // Who was silent for long may be fenced without knowing it.
+      // A member that was inactive for a long time may be fenced without knowing it.
       if (this.now - client.heardAt >= Math.min(SESSION_MS, CLASSIC_SESSION_MS)) continue
       for (const key of client.owned) {
         expect(owners.get(key), `${key} is owned by ${client.name} and nobody else`).toBeUndefined()
@@ -285,7 +288,7 @@ export class ConsumerModel {
       }
       if (group.isReconciled(memberId)) {
         expect(current.pendingRevocation.size, "who is stable owes nothing").toBe(0)
-        // A target whose end was cut off is computed again.
+        // A partially written target assignment is computed again.
         for (const [topicId, epochs] of group.epoch === group.targetEpoch ? current.assigned : []) {
           const target = group.targetOf(memberId).get(topicId) ?? []
           for (const partition of epochs.keys()) expect(target).toContain(partition)
@@ -305,7 +308,7 @@ export class ConsumerModel {
     )
   }
 
-  /** Events stop: everybody that lives beats until nothing moves any more. */
+  /** Stops events. Every running client sends heartbeats until nothing changes. */
   settle(ms: number): void {
     this.commitLog()
     for (let passed = 0; passed < ms; passed += BEAT_MS) {
@@ -316,7 +319,7 @@ export class ConsumerModel {
     }
   }
 
-  /** Every partition that anybody subscribes to is owned by one of those who do. */
+  /** Every subscribed partition is owned by one of its subscribers. */
   expectSettled(): void {
     const group = this.machine.consumerGroup(GROUP)
     this.#checkReplay(group, compacted(this.#log))
@@ -350,7 +353,7 @@ export class ConsumerModel {
   }
 }
 
-/** What compaction leaves in the end: the last value of each key, and no tombstones. */
+/** Returns the fully compacted log: the last value of each key, without tombstones. */
 const compacted = (log: ReadonlyArray<GroupRecord>): Array<GroupRecord> => {
   const last = new Map<string, GroupRecord>()
   for (const record of log) {
@@ -363,7 +366,7 @@ const compacted = (log: ReadonlyArray<GroupRecord>): Array<GroupRecord> => {
 
 const byNumber = (a: number, b: number): number => a - b
 
-/** Everything that is durable of a group, as text. */
+/** Formats a group's durable state as text. */
 const picture = (group: ConsumerGroup): string =>
   [
     `epoch ${group.epoch} hash ${group.metadataHash} target ${group.targetEpoch} at ${group.targetTimestamp}`,

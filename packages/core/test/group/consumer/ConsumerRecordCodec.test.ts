@@ -11,7 +11,7 @@ import { showRecord } from "../Show.ts"
 const bytes = (hex: string) => new Uint8Array(Buffer.from(hex, "hex"))
 const hex = (of: Uint8Array | null) => (of === null ? "null" : Buffer.from(of).toString("hex"))
 
-/** The partitions of subscribed topics: given up by Kafka itself. */
+/** The partition metadata of subscribed topics, which Kafka itself has dropped. */
 const PARTITION_METADATA_KEY = "0004"
 
 const golden = readFileSync(new URL("../testdata/consumer-groups-4.3.1.golden", import.meta.url), "utf8")

@@ -1,9 +1,9 @@
 /**
- * Runs a text scenario against a group machine with groups of the consumer protocol, and prints what it does.
+ * Runs a text scenario with consumer protocol groups against a group state machine, and prints what it does.
  *
- * Files look as those of `../Scenario.ts`. `topics t=3 u=0` makes t a topic of three partitions and u none. A client's name
- * is its member id; it remembers its epoch and what it was told to have (`owned=told`). Partitions are written `t:0,1/u:2`.
- * `rights a=t,u` lets a know of these topics only, `rights a=*` of all.
+ * Files have the format of `../Scenario.ts`. `topics t=3 u=0` gives topic t three partitions and removes u. A client's
+ * name is its member id. The client remembers its epoch and its assignment (`owned=told`). Partitions are written
+ * `t:0,1/u:2`. `rights a=t,u` authorizes a to describe only these topics, and `rights a=*` all topics.
  */
 
 import type { ConsumerHeartbeatCommand, GroupResult, JoinCommand } from "../../../src/group/Commands.ts"
@@ -62,7 +62,7 @@ export class ConsumerScenario {
   #uuid = 0
 
   constructor() {
-    // 0 in a record means that nobody knows the time.
+    // 0 in a record means that the time is unknown.
     this.#driver.now = 1_000
   }
 
@@ -352,7 +352,7 @@ export class ConsumerScenario {
   }
 }
 
-/** `t:0,1/u:2`; "-": nothing. */
+/** Parses `t:0,1/u:2`. "-" means no partitions. */
 const parsePartitions = (text: string): ReadonlyArray<TopicPartitions> =>
   text
     .split("/")

@@ -1,10 +1,10 @@
-/** Topics as the group machine sees them, made and changed by a test. A topic made anew has another id. */
+/** Topics as the group state machine sees them, controlled by a test. A recreated topic gets a new id. */
 import type { TopicsView, TopicView } from "../../../src/group/consumer/ConsumerEnvironment.ts"
 
-/** Readable, and a uuid: the name filled up with zeros. */
+/** Returns a readable UUID: the name padded with zeros. */
 export const topicIdOf = (name: string, life = 0): string => (name + (life === 0 ? "" : `_${life}`)).padEnd(22, "A")
 
-/** Names of tests hold neither underscores nor capital letters. */
+/** Topic names in tests contain no underscores or capital letters. */
 export const nameOf = (topicId: string): string => topicId.replace(/(_\d+)?A*$/, "")
 
 export class FakeTopics implements TopicsView {
@@ -13,7 +13,7 @@ export class FakeTopics implements TopicsView {
   readonly #byId = new Map<string, TopicView>()
   readonly #lives = new Map<string, number>()
 
-  /** 0 partitions: the topic is gone. */
+  /** A count of 0 deletes the topic. */
   set(name: string, partitions: number): void {
     this.version++
     const before = this.#byName.get(name)

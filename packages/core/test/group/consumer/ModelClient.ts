@@ -1,6 +1,6 @@
 /**
- * Clients of the model: consumers that speak either protocol as real ones do. They own what they were last told, give up at
- * once what they must, and lose everything when they are told that they are no members any more.
+ * The model's clients: consumers that use either protocol as real ones do. They own their last assignment, revoke
+ * partitions immediately, and lose all partitions when they learn that they are no longer members.
  */
 import type { GroupCommand, GroupResult, JoinedMember } from "../../../src/group/Commands.ts"
 import type { TopicPartitions } from "../../../src/group/consumer/PartitionSets.ts"
@@ -47,20 +47,20 @@ export interface ModelClient {
   readonly name: string
   readonly instance: string | null
   owned: Owned
-  /** Its one request under way, or -1. */
+  /** The client's request in flight, or -1. */
   ticket: number
   askedAt: number
-  /** When it asked what the broker last answered without an error. */
+  /** The send time of the last request that succeeded. */
   heardAt: number
-  /** It has a place in the group, as far as it knows. */
+  /** Whether the client believes that it is a member. */
   readonly joined: boolean
   subscription: Subscription
   readonly next: (uuid: string) => GroupCommand
   readonly leave: (forAWhile: boolean) => GroupCommand
   readonly answered: (result: GroupResult, topicOf: TopicOf) => void
-  /** The answer never came. */
+  /** Handles a lost response. */
   readonly lost: () => void
-  /** The process is gone, and another one begins. */
+  /** Replaces the client's process with a new one. */
   readonly restart: (process: number) => void
 }
 
@@ -74,11 +74,11 @@ export class ConsumerClient implements ModelClient {
   subscription: Subscription
   #memberId: string
   #epoch = 0
-  /** Everything is said again: it joins, or does not know what was heard. */
+  /** Whether to send all fields again, because the client is joining or does not know what the broker received. */
   #full = true
   #subscriptionSaid: Subscription | undefined
   #ownedSaid: Owned | undefined
-  /** A process that was told that another one has its instance id gives up. */
+  /** A process stops once it learns that another process has its instance id. */
   #fenced = false
 
   constructor(name: string, instance: string | null, subscription: Subscription) {
@@ -176,7 +176,7 @@ export class ConsumerClient implements ModelClient {
 export class ClassicClient implements ModelClient {
   readonly name: string
   readonly instance: string | null
-  /** Keeps what it owns while it joins again (KIP-429); otherwise it gives up everything first. */
+  /** Whether the client keeps its partitions while it rejoins (KIP-429). Otherwise it revokes all of them first. */
   readonly cooperative: boolean
   owned: Owned = NOTHING
   ticket = -1
@@ -302,7 +302,10 @@ export class ClassicClient implements ModelClient {
   }
 }
 
-/** A leader's assignment: round robin, but what somebody else still owns is given to nobody in this round. */
+/**
+ * Computes the leader's assignment: round robin, but a partition that another member still owns stays unassigned in
+ * this round.
+ */
 const assign = (members: ReadonlyArray<JoinedMember>, topicOf: TopicOf) => {
   const read = members.map(({ memberId, metadata }) => ({
     memberId,

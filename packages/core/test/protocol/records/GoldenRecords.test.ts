@@ -1,6 +1,6 @@
 /**
- * Records that Apache Kafka 4.3.1 wrote into `__consumer_offsets` and `__transaction_state`: understood to the last
- * byte, and made again unchanged. Made by test/conformance/recordGoldenRecords.ts.
+ * Records that Apache Kafka 4.3.1 wrote to `__consumer_offsets` and `__transaction_state`. Each must decode to its last
+ * byte and encode to the same bytes. Recorded by test/conformance/recordGoldenRecords.ts.
  */
 import { readFileSync } from "node:fs"
 import type { Message } from "@chronik-effect/core/protocol/Descriptor.ts"

@@ -1,6 +1,6 @@
 /**
- * The page of a node that has had every kind of traffic, read by Prometheus' own tool where the machine has it: it checks the
- * format and the conventions of names. A parser from npm reads it everywhere.
+ * The metrics page of a node that has served every kind of traffic. If promtool is installed, it checks the format and
+ * the naming conventions. A parser from npm reads the page on every host.
  */
 import { spawnSync } from "node:child_process"
 import { metricsText } from "@chronik-effect/server/admin/metrics/Metrics.ts"
@@ -60,7 +60,7 @@ it("counts what went in and out, what failed, and how far a group is behind", as
     { value: "2", labels: { group: "billing", topic: "orders" } }
   ])
   expect(await samples("chronik_request_errors_total")).toContainEqual({
-    // Asked three times, as the client is told.
+    // Sent three times, as the error tells a client to retry.
     value: "3",
     labels: { api: "DeleteTopics", error: "UNKNOWN_TOPIC_OR_PARTITION" }
   })
@@ -73,7 +73,7 @@ it("counts what went in and out, what failed, and how far a group is behind", as
   const before = await total()
   await admin.deleteTopics({ topics: ["orders"] })
   await admin.disconnect()
-  // The group's offsets of the topic are given up by a record of their own.
+  // A separate record deletes the group's offsets for the topic.
   expect(await total()).toBeGreaterThanOrEqual(before)
 })
 

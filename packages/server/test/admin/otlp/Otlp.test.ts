@@ -54,7 +54,7 @@ it("exports 1,000 sampled traces of all partitions of a request, and counts with
   try {
     const producer = new Kafka({ brokers: [node.bootstrap], logLevel: logLevel.NOTHING }).producer()
     await producer.connect()
-    // The first 400 are not sampled and must not use up the places of the others.
+    // The first 400 are not sampled and must not take the slots of the others.
     const messages = Array.from({ length: 1_400 }, (_, i) => ({
       value: "x",
       partition: i % 2,

@@ -16,7 +16,7 @@ it("draws its share, and of too many as many late ones as early ones", () => {
     answered = listener as () => void
     return () => {}
   }
-  // The sample never looks into a row, so a number can say which request it was.
+  // The sampler never reads a row, so a number can identify the request.
   const sample = sampleOf({ listen, last: () => [request as unknown as Recorded] }, 0.1, new Prng(1))
   const among = (requests: number) => {
     for (request = 0; request < requests; request++) answered()
@@ -47,7 +47,7 @@ it("--otlp-sample 1 sends every request, and 2 is no share", async () => {
     return broker
   }
   const peer = await Peer.connect((await started("1")).port)
-  // The exporter is loaded while the node serves already.
+  // The exporter is loaded while the node is already serving.
   await once(collector, "request")
   const topic = await createTopic(peer, "orders")
   for (let i = 0; i < REQUESTS; i++) await produce(peer, topic, batchOf(["paid"]))

@@ -19,7 +19,7 @@ it("releases a request that has its response while later requests are in flight"
   }
   const requests = [submit(1), submit(2)]
   connection.receive(Uint8Array.of(0, 0, 0, 1), 0, 4)
-  // A weak reference holds its target until the end of the turn.
+  // A weak reference holds its target until the end of the event-loop tick.
   await setImmediate()
   collectGarbage()
   expect(requests.map((request) => request.deref() !== undefined)).toEqual([false, true])

@@ -1,5 +1,5 @@
 /**
- * A broker of a few lines for the client's tests: it answers what the test's handler says, in the order of the requests.
+ * A minimal broker for the client's tests. It returns the responses of the test's handler, in request order.
  */
 import * as net from "node:net"
 import { decodeRequest, encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
@@ -20,7 +20,7 @@ export interface FakeBroker {
   readonly [Symbol.asyncDispose]: () => Promise<void>
 }
 
-/** `offered`: what ApiVersions answers. `handle` may answer later, or never. */
+/** `offered` is the ApiVersions response. `handle` may respond later, or never. */
 export async function startFakeBroker(
   offered: ReadonlyArray<{ api: { readonly key: number }; minVersion: number; maxVersion: number }>,
   handle: (asked: Asked) => void

@@ -76,7 +76,7 @@ describe("KafkaClient", () => {
       else if (asked.apiKey === InitProducerIdApi.key) asked.reply({ producerId: 7, producerEpoch: 1 })
       else {
         produces.push(asked)
-        // The first answer is lost with its connection.
+        // The first response is lost with its connection.
         if (produces.length === 1) asked.socket.destroy()
         else asked.reply(produced(0, 100 + produces.length))
       }

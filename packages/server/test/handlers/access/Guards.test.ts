@@ -1,4 +1,4 @@
-/** What guards do beyond a plain yes or no. That each API has one is shown by `test/access`. */
+/** Guard behavior beyond a plain allow or deny. `test/access` checks that each API has a guard. */
 import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
@@ -49,7 +49,7 @@ const may = (operation: number, resourceName: string, resourceType: number = TOP
   permission: 3
 })
 
-/** What goes on to the handler, and what comes of its answer. */
+/** Returns the request that reaches the handler, and the final response. */
 const check = <Req extends object, Res extends object>(
   api: Api<Req, Res>,
   version: number,

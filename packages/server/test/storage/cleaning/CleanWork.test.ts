@@ -1,4 +1,7 @@
-/** Batches that unfold to megabytes: what a pass leaves of them, and that their codecs never work in the event loop. */
+/**
+ * Batches that decompress to megabytes: the result of a cleaning pass, and that their codecs never run on the event
+ * loop.
+ */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -15,7 +18,7 @@ const RECORDS = 8_000
 
 afterAll(() => codecThread.close())
 
-/** Records of JSON, some of them tombstones; notes the newest of each key. */
+/** Creates JSON records, some of them tombstones, and tracks the newest for each key. */
 const appendMany = (world: World, store: PartitionStore, random: Prng, codec: Codec, newest: Map<string, string>) => {
   const base = store.logEndOffset
   const records = Array.from({ length: RECORDS }, (_, i) => {
@@ -40,7 +43,7 @@ it.each([
       Effect.gen(function* () {
         const world = yield* start(DiskMemory.make(), { chunkBytes: 4 * MIB })
         world.settler.begin()
-        // Tombstones stay: they get the time of their going in this pass.
+        // Tombstones stay, because this pass only sets their delete horizon.
         const store = openStream(world, 1, { ...COMPACTS, deleteRetentionMs: 86_400_000 })
         const newest = new Map<string, string>()
         for (let i = 0; i < 3; i++) yield* appendMany(world, store, new Prng(i + 1), codec, newest)

@@ -1,6 +1,7 @@
 /**
- * Batches of every size through a pass of the cleaner: all that can be read before and after, held against a model. The sizes
- * lie at and around every buffer that a batch is handed through, up to the greatest that a log takes.
+ * Runs batches of every size through a cleaning pass, and compares the readable records before and after with a model.
+ * The sizes are at and around the size of every buffer that a batch passes through, up to the largest batch that a log
+ * accepts.
  */
 
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -50,7 +51,7 @@ const filled = Effect.fnUntraced(function* (world: World, stream: number, sizes:
   return { store, model }
 })
 
-/** Each of `logs` is a partition of its own on one node. */
+/** Each entry of `logs` is a separate partition on one node. */
 const cleans = (...logs: ReadonlyArray<Sizes>) =>
   Effect.scoped(
     Effect.gen(function* () {
@@ -129,7 +130,7 @@ describe("a pass over batches of any size", () => {
     ))
 })
 
-/** Gives what is written to a cleaned file to `spoil` first. */
+/** Passes each write to a cleaned file through `spoil` first. */
 const spoiling = (spoil: (bytes: Uint8Array) => Uint8Array): Disk["Service"] => {
   const disk = DiskMemory.make()
   const open: Disk["Service"]["open"] = (path, mode) => {

@@ -1,4 +1,4 @@
-/** A cleaner over a `PartitionStoreWorld`, and what can be read of a compacted log. Tests only. */
+/** A cleaner over a `PartitionStoreWorld`, and readers for a compacted log. Tests only. */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { compress, decompress } from "@chronik-effect/server/io/Compression.ts"
@@ -19,13 +19,13 @@ export const COMPACTS = {
   segmentBytes: 64 * MIB
 }
 
-/** Runs it; what is reported as an error is collected. */
+/** Runs the effect and collects the errors that it logs. */
 export const run = (effect: Effect.Effect<void, unknown>, errors: Array<string> = []): Promise<void> => {
   const logger = Logger.make(({ logLevel, message }) => void (logLevel === "Error" && errors.push(String(message))))
   return Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([logger]))))
 }
 
-/** Rounds are called by the tests. */
+/** The tests trigger the cleaning rounds. */
 export const cleanerOf = (world: World) =>
   Effect.map(
     Layer.build(
@@ -49,7 +49,7 @@ export const cleanerOf = (world: World) =>
 export const fingerprint = (offset: number, value: Uint8Array | null): string =>
   `${offset} ${value?.length} ${value === null ? "" : Buffer.from(value.buffer, value.byteOffset, value.length).toString("latin1", 0, 12)}`
 
-/** All records by key, the last of each; each batch in its place and whole. */
+/** Returns the last record of each key, and checks that each batch is intact and at the right offset. */
 export const recordsOf = (store: PartitionStore, readBytes: number) =>
   Effect.map(readAll(store, 0, store.logEndOffset, readBytes), (bytes) => {
     const found = new Map<string, string>()

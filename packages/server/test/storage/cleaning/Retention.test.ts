@@ -42,7 +42,7 @@ describe("Retention", () => {
         const store = yield* filled(world, { retentionMs: 100_000 })
         const files = store.segments.files.map((file) => file.endOffset)
         expect(retain(store, 150_000)).toBe(true)
-        // Everything before second 50 is too old; a file goes when its newest record is.
+        // Everything before second 50 has expired. A file is deleted once its newest record has expired.
         expect(store.logStartOffset).toBe(files.findLast((end) => (end - 1) * 1000 < 50_000))
         expect(retain(store, 150_000)).toBe(false)
         expect((yield* readAll(store, store.logStartOffset, 200, 1e6)).length).toBeGreaterThan(0)
@@ -105,7 +105,7 @@ describe("Retention", () => {
         for (let i = 0; i < 40; i++) {
           yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 20, timestamp: i * 600 }))
         }
-        // Two records a segment: the third one is 1,200 ms after the first.
+        // Two records per segment: the third record is 1,200 ms after the first.
         expect(retain(store, 12_000)).toBe(true)
         expect(store.logStartOffset).toBe(14)
         expect(retain(store, 12_000)).toBe(false)
@@ -114,7 +114,7 @@ describe("Retention", () => {
         store = openStream(world, 1, settings)
         expect(retain(store, 15_000)).toBe(true)
         expect(store.logStartOffset).toBe(20)
-        // The active segment goes too when all of it is old, and a fresh one begins.
+        // The active segment is also deleted once all of it has expired, and a new one starts.
         retain(store, 1e9)
         expect([store.logStartOffset, store.logEndOffset]).toEqual([40, 40])
         yield* world.close

@@ -1,4 +1,4 @@
-/** Tombstones of a replicated log: they go when every replica has them, and not before. */
+/** Tombstones in a replicated log are removed only after every replica has them. */
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
@@ -14,7 +14,7 @@ const put = (world: World, store: PartitionStore, key: string, value: string | n
     buildBatch([{ key: Buffer.from(key), value: value === null ? null : Buffer.from(value), timestamp: 1_000 }])
   )
 
-/** A log with the tombstone of "gone" at offset 1, and how far all replicas have it. */
+/** A log with the tombstone for "gone" at offset 1, and the offset that all replicas have reached. */
 const replicated = Effect.fnUntraced(function* () {
   const disk = DiskMemory.make()
   const world = yield* start(disk)

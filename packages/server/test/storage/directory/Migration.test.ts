@@ -12,7 +12,7 @@ import { Effect } from "effect"
 
 const open = openNodeFile("/data", { nodeId: 1 })
 
-/** A step for each format that can be opened; those of `failing` fail. */
+/** Creates a step for each format that can be opened. The steps in `failing` fail. */
 const stepsTo = (ran: Array<number>, failing: ReadonlySet<number> = new Set()): ReadonlyArray<MigrationStep<never>> =>
   Array.from({ length: FORMAT - FORMAT_OLDEST }, (_, i) => FORMAT_OLDEST + i).map((from) => ({
     from,

@@ -11,7 +11,7 @@ import { expect, it } from "vitest"
 const MIB = 1 << 20
 const WHOLE = 12 * MIB
 
-/** A disk that has `free` bytes beside the reserve. */
+/** A disk that has `free` bytes in addition to the reserve. */
 const diskWith = (free: () => number): Disk["Service"] => ({
   ...make(),
   space: () => ({ totalBytes: 1000 * MIB, usableBytes: free() })

@@ -103,7 +103,7 @@ const PARTITION = {
   epochs: [0, 0, 2, 3]
 }
 
-// One partition: stream 7, start 1, high watermark 9, settled 5, not clean, the epochs 0 and 2.
+// One partition: log id 7, start 1, high watermark 9, flushed 5, not clean, epochs 0 and 2.
 it.each([
   ["compaction was noted", 0x3250_4b43, [], { cleanedOffset: 0, deleteHorizonMillis: Number.POSITIVE_INFINITY }],
   ["replicas promised", 0x4350_4b43, [4, 77], { cleanedOffset: 4, deleteHorizonMillis: 77 }]

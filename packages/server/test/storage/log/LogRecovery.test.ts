@@ -19,7 +19,7 @@ import {
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
 
-/** Bytes of another partition until everything before them has left the WAL. */
+/** Writes to another partition until all earlier data has left the WAL. */
 const pushOut = (world: World, rounds: number) =>
   Effect.gen(function* () {
     const filler = openStream(world, 99)
@@ -133,7 +133,8 @@ describe("recovery of partition logs", () => {
         const fill = Effect.gen(function* () {
           for (let i = 0; i < 9; i++) yield* appendWaiting(world, filler, makeBatch({ records: 1, bytes: 30_000 }))
         })
-        // A little in the first segment, much in the second: when both are settled, the little lies in the third.
+        // A little in the first segment and a lot in the second. Once both are flushed, the little has been relocated
+        // to the third.
         for (let i = 0; i < 3; i++) log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 100 })))
         yield* fill
         for (let i = 0; i < 9; i++) log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 9000 })))
@@ -193,7 +194,7 @@ describe("recovery of partition logs", () => {
         const first = yield* start(disk.service, { hasPeers: true })
         first.settler.begin()
         const store = openStream(first, 1)
-        // The first round of the WAL is followed by a checkpoint in any case.
+        // A checkpoint always follows the WAL's first cycle.
         yield* pushOut(first, 2)
         for (let i = 0; i < 100; i++) yield* appendWaiting(first, store, makeBatch({ records: 1, bytes: 9000 }))
         yield* pushOut(first, 2)

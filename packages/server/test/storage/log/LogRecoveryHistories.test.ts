@@ -1,4 +1,7 @@
-/** Short histories in which cuts, deletions, compaction and moves meet. After a crash the log must be what it was before. */
+/**
+ * Short histories that combine truncation, deletion, compaction and reassignment. After a crash, the log must be
+ * unchanged.
+ */
 import { cpSync, mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -106,7 +109,7 @@ const compact = Effect.fnUntraced(function* (world: World) {
   yield* Context.get(built, LogCleaner.LogCleaner).round
 })
 
-/** Another partition writes until the WAL has let go of everything that it holds now. */
+/** Writes to another partition until the WAL has released everything that it holds now. */
 const turnWalOver = Effect.fnUntraced(function* (world: World) {
   const other = openStream(world, 2)
   for (let i = 0; i < 120; i++) {

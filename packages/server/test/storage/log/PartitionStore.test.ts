@@ -32,7 +32,7 @@ const withWorld = <A>(
     })
   )
 
-/** A partition with `count` batches of about `bytes` bytes; everything that can be is in files. */
+/** A partition with `count` batches of about `bytes` bytes, flushed to segment files as far as possible. */
 const settled = (world: World, count: number, bytes: number, more: Partial<Parameters<typeof makeBatch>[0]> = {}) =>
   Effect.gen(function* () {
     const store = openStream(world, 1)
@@ -40,7 +40,7 @@ const settled = (world: World, count: number, bytes: number, more: Partial<Param
     for (let i = 0; i < count; i++) {
       log.add(yield* appendWaiting(world, store, makeBatch({ records: 2, bytes, timestamp: 1000 + i * 10, ...more })))
     }
-    // Quiet bytes of another partition push the last segment over its end.
+    // Writes to another partition fill up the last WAL segment.
     const other = openStream(world, 2)
     for (let i = 0; i < 10; i++) yield* appendWaiting(world, other, makeBatch({ records: 1, bytes: 50_000 }))
     yield* world.wal.flushed
@@ -70,7 +70,7 @@ describe("PartitionStore.read", () => {
           expect(read(7, log.end, size - 1, true)).toEqual([size, size, 8])
           expect(read(7, log.end, 0, true)).toEqual([size, size, 8])
           expect(read(7, log.end, 2 * size + 5, true)).toEqual([2 * size, 2 * size, 10])
-          // A batch that goes beyond the end (a high watermark in its middle cannot be) is not returned.
+          // A batch that extends past the end is not returned. (A high watermark cannot fall inside a batch.)
           expect(read(6, 7, 1e6, true)).toEqual([0, 0, 6])
           expect(read(6, 8, 1e6, true)).toEqual([size, size, 8])
           expect(read(log.end, log.end, 1e6, true)).toEqual([0, 0, log.end])
@@ -121,7 +121,7 @@ describe("PartitionStore.read", () => {
           expect(Buffer.compare(Buffer.concat(warm.slices), Buffer.from(log.from(9)).subarray(0, warm.bytes))).toBe(0)
           for (const lease of warm.leases) lease.release()
           expect(Buffer.compare(yield* readAll(store, 0, log.end, 9_000), log.from(0))).toBe(0)
-          // The log is cut while a read is under way.
+          // The log is truncated during a read.
           const stale = store.read(9, log.end, 20_000, true).cold!
           const fiber = yield* Effect.forkChild(Effect.exit(store.readCold(stale)), { startImmediately: true })
           store.truncateTo(4)
@@ -214,7 +214,7 @@ describe("PartitionStore by time", () => {
           expect(after && { offset: after.offset, timestamp: after.timestamp }).toEqual(next)
         }
         expect((yield* store.offsetForTimestamp(0, log.end))!.offset).toBe(0)
-        // A hit at or beyond the end that the reader may see is hidden.
+        // A match at or beyond the reader's visible end is hidden.
         expect(yield* store.offsetForTimestamp(1001, 1)).toBeUndefined()
         expect((yield* store.maxTimestamp(log.end))!.offset).toBe(log.end - 1)
         expect(yield* store.maxTimestamp(20)).toEqual({ offset: 19, timestamp: 1091, leaderEpoch: 0 })

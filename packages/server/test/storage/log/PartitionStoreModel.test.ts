@@ -72,7 +72,7 @@ const steps: fc.Arbitrary<Array<Step>> = fc.array(
   { minLength: 5, maxLength: 40 }
 )
 
-/** Cold reads or warm ones; large batches through the log, or straight into files. */
+/** Varies cold and warm reads, and whether large batches go through the WAL or directly to segment files. */
 const worlds: fc.Arbitrary<WorldOptions> = fc.constantFrom(
   {},
   { warmBytes: 0 },
@@ -81,10 +81,10 @@ const worlds: fc.Arbitrary<WorldOptions> = fc.constantFrom(
   { placedBytesMin: 20_000 }
 )
 
-/** The model of one partition, and what of it is known to be durable. */
+/** The model of one partition, and the part that is known to be durable. */
 class Expected extends ModelLog {
   epoch = 0
-  /** The log as it was when last flushed, and changes since: after a crash one of these is found. */
+  /** The log at the last flush and after each later change. Recovery must find one of these states. */
   history: Array<{ readonly start: number; readonly batches: ModelLog["batches"] }> = [{ start: 0, batches: [] }]
 
   changed(): void {
@@ -117,13 +117,13 @@ const describeLog = (found: PartitionStore): string => {
   return `stream ${found.stream} came back as ${logStartOffset}-${logEndOffset}: files ${files}, WAL ${wal}`
 }
 
-/** After a crash: the log is one of the states since the last flush. The model takes it over. */
+/** Checks that the recovered log is one of the states since the last flush, and adopts it in the model. */
 const adopt = (world: World, expected: Map<number, Expected>) =>
   Effect.gen(function* () {
     for (const [stream, model] of expected) {
       const found = store(world, stream)
       const bytes = yield* readAll(found, found.logStartOffset, found.logEndOffset, 200_000)
-      // A log that was cut and grew again passed the same end twice, with other batches.
+      // A log that was truncated and grew again reached the same end twice, with different batches.
       const state = model.history.findLast(
         ({ start, batches }) =>
           start === found.logStartOffset &&
@@ -133,7 +133,7 @@ const adopt = (world: World, expected: Map<number, Expected>) =>
       expect(state, describeLog(found)).toBeDefined()
       model.start = state!.start
       model.batches = [...state!.batches]
-      // Markers are in no model: epochs only have to rise.
+      // The model has no epoch start records. Epochs only have to increase.
       model.epoch = Math.max(model.epoch, found.epochs.latestEpoch)
       model.flushed()
     }
@@ -148,7 +148,7 @@ const apply = (world: World, model: Expected, target: PartitionStore, step: Step
         model.changed()
       }
     } else if (step.do === "truncate") {
-      // Between batches only: that is where replicas diverge.
+      // Only between batches, because that is where replicas diverge.
       const cut = Math.max(model.start, model.batches.at(-step.back)?.base ?? model.start)
       if (cut >= model.end || !target.truncateTo(cut)) return
       model.truncateTo(cut)
@@ -210,7 +210,7 @@ describe("PartitionStore against a list of batches", () => {
         Effect.runPromise(play(seed, script, options).pipe(Effect.provide(quiet)))
       ),
       {
-        // RUNS=1000 for a long look.
+        // Set RUNS=1000 for a longer run.
         numRuns: Number(process.env.RUNS ?? 40),
         endOnFailure: true
       }

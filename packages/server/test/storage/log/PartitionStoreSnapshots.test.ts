@@ -17,7 +17,7 @@ const FORMAT_2 = Buffer.from(
   "base64"
 )
 
-/** Bytes of another partition until everything before them has left the WAL. */
+/** Writes to another partition until all earlier data has left the WAL. */
 const pushOut = (world: World, fillers = 60) =>
   Effect.gen(function* () {
     const filler = openStream(world, 99)
@@ -26,7 +26,7 @@ const pushOut = (world: World, fillers = 60) =>
     yield* world.settler.idle
   })
 
-/** Every producer's epoch, and where its last five batches of one record lie. */
+/** Returns every producer's epoch and the offsets of its last five single-record batches. */
 const told = (state: ProducerState) =>
   new Map(
     Array.from(state.entries(), ({ producerId, epoch, lastSequence }) => {
@@ -37,7 +37,7 @@ const told = (state: ProducerState) =>
     })
   )
 
-/** The world's clock and that of its appends are years apart. */
+/** The test node's clock and the timestamps of its appends are years apart. */
 const REMEMBERING = { ...SETTINGS, producerExpirationMs: Number.MAX_SAFE_INTEGER }
 
 describe("snapshots of producers", () => {
@@ -94,7 +94,7 @@ describe("snapshots of producers", () => {
         const numbered = (id: number, sequence: number) =>
           makeBatch({ records: 1, bytes: 1, producer: { id, epoch: 0, sequence } })
         for (let id = 0; id < producers; id++) yield* appendWaiting(world, store, numbered(id, 0))
-        // Some of each table. With five batches before, one that counts twice would push another one out.
+        // Some entries in each table. With five earlier batches, a batch counted twice would evict another.
         const busy = Array.from({ length: producers / 7 }, (_, i) => i * 7)
         for (let i = 1; i < 5; i++) for (const id of busy) yield* appendWaiting(world, store, numbered(id, i))
         let [writes, sequence] = [0, 5]

@@ -1,4 +1,7 @@
-/** A node that has a WAL, partition logs and a settler, on a simulated disk, and a model of what the logs must hold. Tests only. */
+/**
+ * A node with a WAL, partition logs and a flusher on a simulated disk, and a model of what the logs must hold. Tests
+ * only.
+ */
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -65,7 +68,7 @@ export interface WorldOptions {
 
 export const topicIdOf = (stream: number): string => `topic${stream}`.padEnd(22, "A")
 
-/** Starts a node on `disk`; the settler waits for `settler.begin()`. */
+/** Starts a node on `disk`. The flusher waits for `settler.begin()`. */
 export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect.Effect<World, unknown> =>
   Effect.gen(function* () {
     const scope = yield* Scope.make()
@@ -126,7 +129,7 @@ let salt = 0
 export const makeBatch = (shape: BatchShape): Uint8Array => {
   const value = new Uint8Array(Math.max(1, Math.floor(shape.bytes / shape.records)))
   const records = Array.from({ length: shape.records }, (_, i) => {
-    // A multiplicative walk: bytes that do not compress away and differ from batch to batch.
+    // A multiplicative sequence gives bytes that do not compress and that differ between batches.
     for (let j = 0, x = ++salt * 2_654_435_761; j < value.length; j += 7) value[j] = x = (x * 31 + j) >>> 0
     return { timestamp: (shape.timestamp ?? 1000) + i, value: value.slice() }
   })
@@ -139,7 +142,10 @@ export const makeBatch = (shape: BatchShape): Uint8Array => {
   })
 }
 
-/** What `Partition` does in its serial section. Answers the batch as it lies in the log, or undefined for no room. */
+/**
+ * Appends as `Partition` does in its serial section. Returns the batch as stored in the log, or undefined if there is
+ * no space.
+ */
 export const append = (store: PartitionStore, batch: Uint8Array, epoch = 0): Uint8Array | undefined => {
   const base = store.logEndOffset
   const end = base + RecordBatch.lastOffsetDelta(batch, 0) + 1
@@ -150,7 +156,7 @@ export const append = (store: PartitionStore, batch: Uint8Array, epoch = 0): Uin
   return batch
 }
 
-/** Appends, waiting for room as long as it takes. */
+/** Appends, waiting for space as long as necessary. */
 export const appendWaiting = (world: World, store: PartitionStore, batch: Uint8Array, epoch = 0) =>
   Effect.gen(function* () {
     for (let i = 0; i < 10_000; i++) {
@@ -162,7 +168,7 @@ export const appendWaiting = (world: World, store: PartitionStore, batch: Uint8A
     throw new Error("the WAL never had room")
   })
 
-/** Everything from `offset` on, in reads of `maxBytes`, through cold reads where need be. */
+/** Reads everything from `offset` on, `maxBytes` at a time, using cold reads if necessary. */
 export const readAll = (store: PartitionStore, offset: number, endOffset: number, maxBytes: number) =>
   Effect.gen(function* () {
     const parts: Array<Uint8Array> = []
@@ -182,7 +188,7 @@ export const readAll = (store: PartitionStore, offset: number, endOffset: number
     return concatBytes(parts)
   })
 
-/** One partition as it must be: whole batches, in order. */
+/** The expected content of one partition: whole batches, in order. */
 export class ModelLog {
   batches: Array<{ readonly base: number; readonly end: number; readonly bytes: Uint8Array }> = []
   start = 0

@@ -1,4 +1,4 @@
-/** When the write-ahead log may forget what only a checkpoint says besides. */
+/** When the WAL may discard information that is otherwise only in a checkpoint. */
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
 import { run, turns, until } from "../../replication/PartitionHarness.ts"
@@ -24,7 +24,7 @@ it.each([
           while (disk.pendingSyncs.length > 0) disk.finishSync()
         })
       )
-      // The cleaner wants one of its own, while the settler is about to let a segment go.
+      // The cleaner requests its own checkpoint while the flusher is about to release a segment.
       const cleaners = yield* Effect.forkChild(Effect.exit(world.stores.checkpoint), { startImmediately: true })
       const isWritten = () => disk.pendingSyncs.some(({ path }) => path.includes("checkpoint"))
       yield* until("the checkpoint is synced", isWritten)

@@ -10,7 +10,7 @@ const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
 const LARGE = { records: 2, bytes: 20_000 }
 const OPTIONS = { placedBytesMin: 10_000 }
 
-/** The same disk, and what is written to files of each kind. */
+/** Wraps the disk and tracks the writes to each kind of file. */
 const counting = (disk: Disk["Service"]) => {
   const bytes = { wal: 0, log: 0, read: 0 }
   const counted: Disk["Service"] = {
@@ -42,7 +42,7 @@ describe("a large batch", () => {
         const world = yield* start(disk, OPTIONS)
         const store = openStream(world, 1)
         const model = new ModelLog()
-        // The first one goes through the log: a crash must find a word on where the files end.
+        // The first batch goes through the WAL, because recovery needs a record of where the segment files end.
         model.add(yield* appendWaiting(world, store, makeBatch(LARGE)))
         yield* world.wal.flushed
         const before = { ...bytes }
@@ -99,7 +99,7 @@ describe("a large batch", () => {
           batches.push(yield* appendWaiting(world, store, makeBatch({ records: 2, bytes: 40_000 })))
           yield* world.wal.flushed
         }
-        // Backwards: no read begins where the last one ended.
+        // Reads backward, so that no read starts where the previous one ended.
         for (let i = 5; i >= 0; i--) {
           bytes.read = 0
           const { slices } = store.read(2 * i, 12, 41_000, true)
@@ -122,7 +122,7 @@ describe("a large batch", () => {
             const store = openStream(world, 1)
             const sequence = () => ({ producer: { id: 7, epoch: 0, sequence: model.end } })
             expect(store.logEndOffset).toBeGreaterThanOrEqual(model.end)
-            // Whole, though nobody was told: it stays.
+            // The batch is complete, so it is kept although it was never acknowledged.
             if (store.logEndOffset > model.end) model.add(yield* readAll(store, model.end, store.logEndOffset, 1e6))
             ends.add(store.logEndOffset)
             const read = yield* readAll(store, 0, model.end, 1e6)
@@ -135,7 +135,7 @@ describe("a large batch", () => {
             expect(store.index.size).toBe(0)
             disk.manualSyncs = true
             append(store, makeBatch({ ...LARGE, ...sequence() }))
-            // In the next turns its flight begins, and the machine dies before it lands.
+            // Its group commit starts in the next event-loop ticks, and the host crashes before it completes.
             for (let turn = 0; turn < 3; turn++) yield* Effect.yieldNow
             const next = disk.crash(seed)
             yield* world.close

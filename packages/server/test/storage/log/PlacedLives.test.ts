@@ -1,6 +1,6 @@
 /**
- * Small and large batches, cuts and deletions over several lives, each ended by a stop or by a crash at a random operation of the disk:
- * what one start leaves half done is what the next one finds.
+ * Small and large batches, truncations and deletions over several process runs. Each run ends with a shutdown or with a
+ * crash at a random disk operation, so each start finds what the previous run left unfinished.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
@@ -18,15 +18,18 @@ import {
   type World
 } from "./PartitionStoreWorld.ts"
 
-/** `SEEDS=500` for a longer hunt. */
+/** Set `SEEDS=500` for a longer fuzz run. */
 const SEEDS = Number(process.env.SEEDS ?? 8)
 const LIVES = 4
-/** Of a life: each is started, and the next life goes on with one of them. */
+/** The crash images per run. Each is recovered, and the next run continues from one of them. */
 const CRASHES = 6
 /** Batches, of one record each. */
 const CUT_MAX = 8
 const OPTIONS = { placedBytesMin: 10_000 }
-/** Batches and the bytes of each: more small ones than a large one takes along, more than a segment, and a few. */
+/**
+ * The number and size of batches: more small ones than a large one writes along with itself, more than a segment, and a
+ * few.
+ */
 const BACKLOG = [260, 10] as const
 const LARGE = [18, 20_000] as const
 const RUNS = [
@@ -45,7 +48,7 @@ interface Crash {
   readonly durableEnd: number
 }
 
-/** Opens the log and holds it against the model. Answers where it ends. */
+/** Opens the log, compares it with the model, and returns its end offset. */
 const verified = Effect.fnUntraced(function* (world: World, model: ModelLog, durableEnd: number) {
   const store = openStream(world, 1)
   const end = store.logEndOffset
@@ -87,7 +90,7 @@ const live = Effect.fnUntraced(function* ({ disk, durableEnd }: Crash, model: Mo
   const settleAndCrash = () => {
     world.settler.begin()
     disk.onOperation = () => {
-      // Each operation has the same chance to be among them.
+      // Each operation is equally likely to be sampled.
       const place = operations++ < CRASHES ? crashes.length : random.below(operations)
       if (place < CRASHES) crashes[place] = { disk: disk.image(random.uint32()), durableEnd: durable }
     }
@@ -142,7 +145,7 @@ it("nothing is lost where a cut that is older than the checkpoint is recycled be
       yield* world.settler.settleNow(store, model.end)
       yield* world.settler.idle
       yield* world.close
-      // The checkpoint knows all of it in files, and the first segment is still there.
+      // The checkpoint shows all data as flushed, and the first segment still exists.
       const second = images.splice(0)[0]!
       const again = yield* start(second.service, OPTIONS)
       yield* verified(again, model, model.end)

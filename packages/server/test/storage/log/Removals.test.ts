@@ -7,7 +7,7 @@ import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import { until } from "../wal/WalHarness.ts"
 import { appendWaiting, DATA, makeBatch, openStream, SETTINGS, start, type World } from "./PartitionStoreWorld.ts"
 
-/** One partition with all of its records in files, and the names of their logs. */
+/** One partition with all its records in segment files, and the names of the `.log` files. */
 const inFiles = (world: World, fileDeleteDelayMs: number) =>
   Effect.gen(function* () {
     const settings = { ...SETTINGS, fileDeleteDelayMs, retentionMs: 1, segmentBytes: 5_000 }

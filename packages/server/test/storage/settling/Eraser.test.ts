@@ -50,7 +50,7 @@ it.effect("deleted records have left a quiet node's disk after an hour, and noth
     yield* until("the records are gone", () => !holds(disk, SECRET))
     yield* stillThere(other)
     const { segments } = world.settler.stats
-    // Nothing was dropped since: the node does nothing more.
+    // Nothing was dropped since, so the node does no more work.
     yield* send(world, personal, "later")
     yield* TestClock.adjust("2 days")
     expect(world.settler.stats.segments).toBe(segments)
@@ -80,7 +80,7 @@ it.effect("a segment in use loses the old blocks behind its end, while it is wri
   Effect.gen(function* () {
     const disk = DiskMemory.make()
     const { world, personal, other } = yield* node(disk)
-    // Several rounds of the log: every file has been used.
+    // Several cycles of the WAL, so that every file has been used.
     for (let i = 0; i < 40; i++) yield* send(world, personal, SECRET.repeat(1_500))
     yield* world.wal.flushed
     yield* world.settler.idle

@@ -14,7 +14,10 @@ import {
 
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> => Effect.runPromise(effect)
 
-/** Fills about `bytes` bytes of WAL, a third into each of: one busy partition, several middling ones, several quiet ones. */
+/**
+ * Writes about `bytes` bytes to the WAL, a third each to one busy partition, several moderate ones and several quiet
+ * ones.
+ */
 const fill = (world: World, logs: Map<number, ModelLog>, streams: ReadonlyArray<number>, bytes: number) =>
   Effect.gen(function* () {
     let written = 0
@@ -40,7 +43,7 @@ const check = (world: World, logs: Map<number, ModelLog>) =>
 
 const newLogs = (count: number) => new Map(Array.from({ length: count }, (_, i) => [i + 1, new ModelLog()]))
 
-/** The disk, and what of it makes the event loop wait for the medium or the journal. */
+/** Wraps the disk and tracks the operations that block the event loop on the device or the journal. */
 const watched = (disk: Disk["Service"]) => {
   const waits = new Set<string>()
   const watchedDisk: Disk["Service"] = {

@@ -14,7 +14,7 @@ import {
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
 
-/** What must survive: per stream the log, and how much of it was durable. */
+/** The data that must survive: each log, and how much of it was durable. */
 class Truth {
   readonly logs = new Map<number, ModelLog>()
   readonly durableEnds = new Map<number, number>()
@@ -29,7 +29,7 @@ class Truth {
 
 const STREAMS = 4
 
-/** About two WAL segments: a busy partition (with a producer id), and quiet ones that are carried forward twice. */
+/** Writes about two WAL segments: a busy partition (with a producer id), and quiet ones that are relocated twice. */
 const script = (world: World, truth: Truth) =>
   Effect.gen(function* () {
     for (let stream = 1; stream <= STREAMS; stream++) world.stores.find(stream) ?? openStream(world, stream)
@@ -55,7 +55,7 @@ const script = (world: World, truth: Truth) =>
     yield* world.wal.flushed
   })
 
-/** The recovered log holds everything durable, nothing foreign; and takes an append. */
+/** Checks that the recovered log holds all durable data and nothing else, and accepts an append. */
 const verify = (world: World, truth: Truth, what: string) =>
   Effect.gen(function* () {
     for (const [stream, log] of truth.logs) {
@@ -91,7 +91,7 @@ const crashAt = (operation: number, seed: number) =>
         )
       )
       yield* started.value.close
-      // The crash answers pending syncs before it returns: all of the above may have happened inside of it.
+      // The crash completes pending syncs before it returns, so all of the above may have happened inside it.
       yield* Effect.yieldNow
       if (next === undefined && Exit.isFailure(ended)) yield* ended
     }
@@ -99,7 +99,7 @@ const crashAt = (operation: number, seed: number) =>
     if (next === undefined) return false
     const again = yield* start(next.service)
     yield* verify(again, truth, what)
-    // The second life settles what the first began, and ends with a crash as well.
+    // The second run flushes what the first run started, and also ends with a crash.
     const last = yield* Effect.exit(script(again, truth))
     expect(Exit.isSuccess(last), what).toBe(true)
     const third = next.crash(seed + 1)
@@ -111,7 +111,7 @@ const crashAt = (operation: number, seed: number) =>
     return true
   })
 
-/** A dead disk lets its callers hang where no answer ever comes: that is no reason to wait. */
+/** Calls to a crashed disk may never complete, so do not wait for them. */
 const died = (isDead: () => boolean) =>
   Effect.gen(function* () {
     let turns = 0

@@ -27,7 +27,7 @@ it.each(["ENAMETOOLONG", "EACCES", "EIO"])(
         const write = Effect.fnUntraced(function* (rounds: number) {
           for (let i = 0; i < rounds; i++) {
             for (const { store, log } of logs) {
-              // The broken one gets less than the others, and more than would be carried forward anyway.
+              // The broken partition gets less data than the others, but more than would be relocated anyway.
               if (store.stream === 2 && i % 10 > 0) continue
               log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 2_000 })))
             }
@@ -77,7 +77,7 @@ it("a cut that the files of one partition refuse stops nobody else, and is not f
         path.includes(topicIdOf(1)) && (operation === "truncate" || operation === "rename") ? "EIO" : undefined
       expect(cut.truncateTo(20)).toBe(true)
       logs[0].truncateTo(20)
-      // Several times around the write-ahead log: the first note of the cut is gone.
+      // After several cycles of the WAL, the original truncation record is gone.
       yield* write(other, logs[1], 1_500)
       expect(other.segments.files.length).toBeGreaterThan(0)
       expect(world.wal.segments().length).toBeLessThan(4)

@@ -15,7 +15,7 @@ const manual = (seed = 1) => {
   return disk
 }
 
-/** Lets every sync of the spare's zeroes through and keeps those of blocks. */
+/** Completes every sync that zeroes the spare segment, and holds back the syncs of blocks. */
 const settleSegments = Effect.fnUntraced(function* (disk: DiskFaulty) {
   for (let i = 0; i < 20; i++) {
     yield* turns(2)
@@ -35,7 +35,7 @@ const finishAll = Effect.fnUntraced(function* (disk: DiskFaulty, node: WalNode) 
   yield* node.close
 })
 
-/** Writes until the number is reached, waiting for room. */
+/** Writes until the number is reached, waiting for space. */
 const writeAll = Effect.fnUntraced(function* (node: WalNode, from: number, to: number, length: number) {
   for (let number = from; number <= to; number++) {
     while (!write(node, number, length)) yield* node.wal.room
@@ -111,7 +111,7 @@ describe("group commit", () => {
       const disk = manual()
       const node = yield* startManual(disk)
       write(node, 1, 50)
-      // Fills more than a block, in the turn of the committer.
+      // Fills more than a block within the committer's event-loop tick.
       const eager = Effect.andThen(
         node.wal.flushed,
         Effect.sync(() => [3, 4, 5].map((number) => write(node, number, 3_000)))
@@ -246,7 +246,7 @@ describe("failure", () => {
       disk.refuse = (operation) => (operation === "datasync" ? "EIO" : undefined)
       write(node, 4, 600)
       yield* expectFailed(node, "EIO")
-      // The process starts again and finds frame 4 in the page cache; then the machine dies.
+      // The process restarts and finds WAL record 4 in the page cache. Then the host crashes.
       disk.refuse = () => undefined
       const again = disk.kill(1)
       const second = yield* startNode(again.service)
@@ -313,7 +313,8 @@ describe("room", () => {
       expect(room.pollUnsafe()).toBeUndefined()
       disk.finishSync()
       yield* Fiber.join(room)
-      // Without a spare segment the end of this one is kept for metadata, and the spare is made after the first commit.
+      // Without a spare segment, the end of this one is reserved for metadata. The spare is created after the first
+      // commit.
       yield* until("there is room", () => {
         if (disk.pendingSyncs.length > 0) disk.finishSync()
         return write(node, reserved + 1, 1000)
@@ -383,7 +384,7 @@ describe("room", () => {
       expect(half).toBeLessThanOrEqual(3.5)
       expect(node.wal.carry(1, 1500)).toBeGreaterThan(0)
       expect(write(node, next, 1500)).toBe(false)
-      // It cannot go on: producers are refused by a full disk only, as when there was no settler.
+      // The flusher cannot make progress, so only a full disk rejects producers, as if there were no flusher.
       node.wal.settling(Number.POSITIVE_INFINITY)
       expect(yield* fill).toBeGreaterThan(4.5)
       yield* node.close

@@ -5,7 +5,10 @@ import { Effect, Exit } from "effect"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import { recoveredOf, startNode, turns, type WalNode, write } from "./WalHarness.ts"
 
-/** What must and may be in the log: frames in order, how many at the front may be gone, how many were notified. */
+/**
+ * What the WAL must and may hold: its records in order, how many at the front may be gone, and how many were reported
+ * durable.
+ */
 class Truth {
   reserved: Array<number> = []
   releasable = 0
@@ -26,7 +29,7 @@ class Truth {
   }
 }
 
-/** One life: recovers, checks, writes in rounds, and releases some of what is sealed. */
+/** One process run: recovers, checks, writes in rounds, and releases some sealed segments. */
 const live = Effect.fnUntraced(function* (disk: DiskFaulty, truth: Truth, random: Prng, rounds: number, at: string) {
   const started = yield* Effect.exit(startNode(disk.service, { segmentsMax: 5 }))
   if (Exit.isFailure(started)) {
@@ -54,7 +57,7 @@ const live = Effect.fnUntraced(function* (disk: DiskFaulty, truth: Truth, random
     truth.durable = Math.max(truth.durable, held + node.notified.length)
     for (const segment of node.wal.segments()) {
       if (!segment.sealed || !disk.alive || !random.chance(0.5)) continue
-      // Lowest first is what is recycled: what lies before the next segment's first frame may go.
+      // Segments are recycled lowest first, so everything before the next segment's first record may be gone.
       truth.releasable = Math.max(truth.releasable, releasableBefore(node, segment.sequence, startOf, held))
       node.wal.release(segment.sequence)
     }

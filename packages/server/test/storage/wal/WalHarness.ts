@@ -1,4 +1,4 @@
-/** A node that has nothing but its log: numbered frames go in, and what came out is compared. Tests only. */
+/** A node with only a WAL. It writes numbered WAL records and compares them with the recovered ones. Tests only. */
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
 import { Disk, type DiskError } from "@chronik-effect/server/io/Disk.ts"
@@ -24,7 +24,7 @@ export const SMALL: WalOptions = {
 
 export interface WalNode {
   readonly wal: Wal["Service"]
-  /** Numbers of the frames whose notification was emitted, in its order. */
+  /** The numbers of the WAL records reported durable, in notification order. */
   readonly notified: Array<number>
   /** `sealed 3`, `failed …`, in the order of the calls. */
   readonly events: Array<string>
@@ -64,7 +64,7 @@ export const startNode = (
     return Object.assign(node, { wal: made.value, close: Scope.close(scope, Exit.void) })
   })
 
-/** A frame that carries its number: in a record batch with a CRC, or plain for other kinds. */
+/** Creates a payload that carries its number: in a record batch with a CRC, or plain for other kinds. */
 export function payloadOf(number: number, length: number, kind: number = FrameKind.Batch): Uint8Array {
   const bytes = new Uint8Array(Math.max(length, kind === FrameKind.Batch ? 69 : 8)).fill(number)
   const view = new DataView(bytes.buffer)
@@ -79,7 +79,7 @@ export function payloadOf(number: number, length: number, kind: number = FrameKi
   return bytes
 }
 
-/** False when there was no room. */
+/** Returns false if there was no space. */
 export function write(node: WalNode, number: number, length: number, kind: number = FrameKind.Batch): boolean {
   const payload = payloadOf(number, length, kind)
   const address = node.wal.reserve(kind, number % 7, payload.length, number + 1)
@@ -88,7 +88,7 @@ export function write(node: WalNode, number: number, length: number, kind: numbe
   return true
 }
 
-/** Numbers of the frames found at start; each frame's bytes are checked. */
+/** Returns the numbers of the WAL records found at startup, and checks the bytes of each. */
 export function recoveredOf(node: WalNode): Array<number> {
   const numbers: Array<number> = []
   node.wal.recovered.frames((kind, stream, _address, bytes, at, length) => {

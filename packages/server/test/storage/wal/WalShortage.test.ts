@@ -1,4 +1,4 @@
-/** The log when the disk or the process runs out of something, and when files vanish under it. */
+/** The WAL when the disk or the process runs out of a resource, and when its files disappear. */
 import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
 import { NodeHealth, ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
@@ -17,7 +17,7 @@ const startWatched = Effect.fnUntraced(function* (disk: DiskFaulty, segmentsMax 
   return { node, problems: () => health.all.map(({ kind, message }) => `${kind}: ${message}`) }
 })
 
-/** Numbers the frames from 1. */
+/** Numbers the WAL records from 1. */
 const writeNext = Effect.fnUntraced(function* (node: WalNode, kind: number = FrameKind.Batch) {
   const isWritten = write(node, node.notified.length + 1, 900, kind)
   yield* node.wal.flushed
@@ -84,7 +84,7 @@ it.effect("a crash loses nothing while a head that cannot grow gives way to a re
     disk.capacityBytes = 2.5 * SEGMENT_BYTES + 100
     const { node } = yield* startWatched(disk)
     yield* fillUp(node)
-    // The third segment is made from the reserve.
+    // The third segment is created from the reserve.
     for (let i = 0; i < 4; i++) {
       while (!write(node, node.notified.length + 1, 900, FrameKind.Metadata)) yield* node.wal.room
       yield* node.wal.flushed
