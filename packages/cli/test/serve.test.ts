@@ -9,7 +9,7 @@ import { afterAll, describe, expect, it, vi } from "vitest"
 import { freePort } from "../../../test/support/BrokerProcess.ts"
 import { LAUNCHER } from "../../../test/support/Launcher.ts"
 
-// Each test starts several processes, which share the machine with other tests.
+// Each test starts several processes, which share the host with other tests.
 vi.setConfig({ testTimeout: 120_000 })
 
 const folder = mkdtempSync(join(tmpdir(), "chronik-cli-"))
@@ -180,7 +180,7 @@ describe("chronik-effect", () => {
     await using broker = await serve("--ephemeral", "--advertised-addr", "127.0.0.1:1")
     const [, port] = broker.bootstrap.split(":")
     const result = await run(["topic", "create", "orders", "-b", `127.0.0.1:${port}`, "--timeout", "1"])
-    expect(result.stderr).toContain("tells clients to connect to 127.0.0.1:1")
+    expect(result.stderr).toContain("The cluster advertises 127.0.0.1:1")
     expect(result.stderr).toContain("--advertised-addr")
     expect(result.stderr).not.toContain("Is a broker running")
   })

@@ -76,7 +76,7 @@ describe("KafkaClient", () => {
       else if (asked.apiKey === InitProducerIdApi.key) asked.reply({ producerId: 7, producerEpoch: 1 })
       else {
         produces.push(asked)
-        // The first answer is lost with its connection.
+        // The first response is lost with its connection.
         if (produces.length === 1) asked.socket.destroy()
         else asked.reply(produced(0, 100 + produces.length))
       }
@@ -167,7 +167,7 @@ describe("KafkaClient", () => {
 
   it("says in a sentence that nobody listens", async () => {
     const error = await run(1, (client) => Effect.flip(client.any))
-    expect(error).toMatchObject({ kind: "connect", message: "No connection to 127.0.0.1:1: nothing listens there." })
+    expect(error).toMatchObject({ kind: "connect", message: "Cannot connect to 127.0.0.1:1: connection refused." })
   })
 })
 
