@@ -53,7 +53,7 @@ it("the log says who changed what and who wanted what he may not, and no secret"
     "audit: User:ANONYMOUS from 127.0.0.1: CreateTopics orders: done",
     "audit: User:ANONYMOUS from 127.0.0.1: IncrementalAlterConfigs topic orders (retention.ms): done",
     "audit: User:ANONYMOUS from 127.0.0.1: AlterUserScramCredentials alice: done",
-    "audit: User:ANONYMOUS from 127.0.0.1 may not WRITE on TOPIC orders (Produce)"
+    "audit: User:ANONYMOUS from 127.0.0.1 was denied WRITE on TOPIC orders (Produce)"
   ])
   for (const secret of ["7654321", "salty-salt", "pass-word"]) expect(node.errors.join("\n")).not.toContain(secret)
 })
@@ -115,7 +115,7 @@ it("describes a topic by its id, whatever name is beside it, and only to clients
     errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED
   })
   await describe({ name: "sal\naudit: forged\u2028" })
-  const escaped = "may not DESCRIBE on TOPIC sal\\u{a}audit: forged\\u{2028} (Metadata)"
+  const escaped = "was denied DESCRIBE on TOPIC sal\\u{a}audit: forged\\u{2028} (Metadata)"
   await vi.waitFor(() => expect(auditOf(node).at(-1)).toContain(escaped), IN_TIME)
 })
 

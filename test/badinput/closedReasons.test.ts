@@ -31,14 +31,14 @@ afterAll(async () => {
 const produce = (version: number) => Buffer.from([0, 0, 0, 11, 0, 0, 0, version, 0, 0, 0, 7, 0, 1, 0x78])
 
 test.each([
-  ["a health check by HTTP", Buffer.from("GET /health HTTP/1.1\r\n\r\n"), /speaks HTTP.*open a TCP connection/],
-  ["a client set to TLS", Buffer.from("16030100f8010000f40303", "hex"), /speaks TLS.*security\.protocol/],
-  ["a frame that is only too long", Buffer.from([0x7f, 0, 0, 0, 1]), /a frame claims 2130706432 bytes/],
-  ["a client set to a broker of long ago", produce(2), /version 2 of Produce of client x.*api_version/],
+  ["a health check by HTTP", Buffer.from("GET /health HTTP/1.1\r\n\r\n"), /uses HTTP.*open a TCP connection/],
+  ["a client set to TLS", Buffer.from("16030100f8010000f40303", "hex"), /uses TLS.*security\.protocol/],
+  ["a frame that is only too long", Buffer.from([0x7f, 0, 0, 0, 1]), /a request has a length of 2130706432 bytes/],
+  ["a client set to a broker of long ago", produce(2), /version 2 of Produce, requested by client x.*api_version/],
   [
     "a client newer than the broker",
     produce(99),
-    /version 99 of Produce of client x is not served here; ApiVersions says what is\./
+    /version 99 of Produce, requested by client x, is not supported; ApiVersions lists the supported APIs and versions\./
   ]
 ])("%s is told apart", async (_, bytes, sentence) => {
   lines.length = 0

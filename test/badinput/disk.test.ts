@@ -441,5 +441,5 @@ test.each(["SIGINT", "SIGTERM"] as const)("%s exits with 0 although clients are 
   await Promise.all(others.map((other) => other.flushed()))
   expect((await produce(peer, topic, batchOf(["last words"]))).errorCode).toBe(0)
   expect(await broker.end(signal)).toBe(0)
-  expect(broker.output).not.toMatch(/defect|Error:/)
+  expect(broker.output).not.toMatch(/\bbug\b|Error:/)
 })

@@ -54,7 +54,7 @@ afterAll(async () => {
   const output = broker.output
   await broker.end()
   rmSync(broker.dataDir, { recursive: true, force: true })
-  expect(output).not.toMatch(/defect|Error:|died/)
+  expect(output).not.toMatch(/\bbug\b|Error:|The fiber .* failed/)
 })
 
 /** What a failed test leaves open would be in the way of the next one. */

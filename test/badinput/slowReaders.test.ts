@@ -40,7 +40,7 @@ afterAll(async () => {
   const output = broker.output
   await broker.end()
   rmSync(broker.dataDir, { recursive: true, force: true })
-  expect(output).not.toMatch(/defect|Error:|died/)
+  expect(output).not.toMatch(/\bbug\b|Error:|The fiber .* failed/)
 })
 
 const connect = async (): Promise<Peer> => {

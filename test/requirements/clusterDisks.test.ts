@@ -52,9 +52,9 @@ describe("a node whose disk", { timeout: PATIENCE_MS }, () => {
     await third.end()
     rmSync(third.dataDir, { recursive: true })
     cpSync(copy, third.dataDir, { recursive: true })
-    await expect(third.start()).rejects.toThrow("The cluster does not take this node")
+    await expect(third.start()).rejects.toThrow("The cluster rejected this node")
     // It stays so, whatever its next start would claim to be.
-    await expect(third.start()).rejects.toThrow("The cluster does not take this node")
+    await expect(third.start()).rejects.toThrow("The cluster rejected this node")
     await writes(50)
     for (const { running } of nodes.processes.slice(0, THIRD)) expect(running).toBe(true)
 

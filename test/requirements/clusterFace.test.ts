@@ -203,7 +203,7 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
     const answer = await ask(1, UnregisterBrokerApi, { brokerId: 2 })
     expect(answer).toMatchObject({
       errorCode: ErrorCode.INVALID_REQUEST,
-      errorMessage: "Node 2 is alive: stop it first."
+      errorMessage: "Node 2 is up. Stop it first."
     })
   })
 })

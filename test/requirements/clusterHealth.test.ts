@@ -35,10 +35,10 @@ it(
         const { code, stdout } = await fromCutOff("cluster", "status")
         return `${code} ${stdout}`
       })
-      .toMatch(/^1 .*alive, controller.*fenced, no-controller.*Node 3, no-controller: .*strict-0 {2}rejects writes/s)
+      .toMatch(/^1 .*\bup, controller.*fenced, no-controller.*Node 3, no-controller: .*strict-0 {2}rejects writes/s)
     const doctor = await fromCutOff("doctor")
     expect(doctor.code).toBe(1)
-    expect(doctor.stdout).toMatch(/Node 3, no-controller: .*Topic strict has 1 partitions/s)
+    expect(doctor.stdout).toMatch(/Node 3, no-controller: .*Topic strict has 1 partition rejecting writes/s)
     expect(await text(3, "/metrics")).toContain('chronik_node_problems{node="3",kind="no-controller"} 1')
     await expect
       .poll(async () => (await text(1, "/metrics")) + (await text(2, "/metrics")))

@@ -50,8 +50,8 @@ it("R9, R43: each replica of a new topic is created once, and the steps show in 
   await setLevel("DEBUG")
   await admins[0]!.createTopic({ topic: "steps", partitions: 5, replicationFactor: 2 })
   await expect.poll(replicasCreated, PATIENT).toBe(10)
-  await expect.poll(() => lines(/The creation of topic steps is applied/g), PATIENT).toBe(NODES)
-  await expect.poll(() => lines(/The replica of steps-\d is created/g), PATIENT).toBe(10)
+  await expect.poll(() => lines(/Applied the creation of topic steps /g), PATIENT).toBe(NODES)
+  await expect.poll(() => lines(/Created the replica of steps-\d/g), PATIENT).toBe(10)
   await expect.poll(() => lines(/This node leads steps-\d in epoch 0/g), PATIENT).toBe(5)
   await setLevel("WARN")
   const [trace] = await admins[0]!.traces({ order: "last", api: "CreateTopics" })
@@ -59,7 +59,7 @@ it("R9, R43: each replica of a new topic is created once, and the steps show in 
 })
 
 it("R16: the banner warns of metadata.acks=leader", () => {
-  expect(lines(/metadata\.acks=leader: a fail-over may lose/g)).toBe(NODES)
+  expect(lines(/metadata\.acks=leader: a failover may lose/g)).toBe(NODES)
 })
 
 const ALL = { kind: "broker", name: "" } as const

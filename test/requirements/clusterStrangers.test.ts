@@ -91,7 +91,7 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
       await second.start()
       expect(await adding).toMatchObject({ code: 0, stderr: "" })
       stranger = begin(await node(2, "ours"))
-      const sentence = "Two nodes call themselves node 2"
+      const sentence = "Two nodes have the id 2"
       await Promise.all([says(stranger, sentence), says(member, sentence)])
       expect(second.running).toBe(true)
     } finally {
@@ -109,7 +109,7 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
     const empty = await first(7, missed, temporaryDirectory())
     try {
       await expect(empty.start()).rejects.toThrow(
-        /Node 6 of a running cluster looks for node 7 .* add --peer 6@HOST:PORT/
+        /Node 6 of a running cluster expects node 7 .* add --peer 6@HOST:PORT/
       )
     } finally {
       await empty.dispose()
@@ -126,7 +126,7 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
       const alone = new BrokerProcess(moved.port, moved.dataDir, ["--node-id", "9"])
       await expect(alone.start()).rejects.toThrow("start it with --peer")
       stranger = begin(await first(9, await freePort(), moved.dataDir, `8@127.0.0.1:${port}`))
-      await says(stranger, "This node reaches node 8, but is not reached from there")
+      await says(stranger, "This node can connect to node 8 but receives no connection in return")
     } finally {
       await Promise.all([other.dispose(), moved.dispose()])
     }
@@ -135,8 +135,8 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
   it("a node that nobody has added", async () => {
     stranger = begin(await node(4, "ours"))
     await Promise.all([
-      says(stranger, 'The cluster does not know node 4 yet: "chronik-effect cluster add-node 4" takes it in.'),
-      says(member, 'Node 4 asks to be taken into this cluster: "chronik-effect cluster add-node 4" does that.')
+      says(stranger, 'Node 4 is not a member of the cluster yet. To add it, run "chronik-effect cluster add-node 4".'),
+      says(member, 'Node 4 wants to join this cluster. To add it, run "chronik-effect cluster add-node 4".')
     ])
   })
 

@@ -81,7 +81,7 @@ it("doctor finds two brokers that send their clients to one address", async () =
   const nodes = await Promise.all(peers.map(({ node }) => start(node)))
   try {
     const { code, stdout } = await commandLine("doctor", `127.0.0.1:${kafkaPort}`)
-    expect(stdout).toContain(`told to connect to 127.0.0.1:${kafkaPort} for each of the brokers 1, 2:`)
+    expect(stdout).toContain(`Brokers 1, 2 all advertise 127.0.0.1:${kafkaPort},`)
     expect(code).toBe(1)
   } finally {
     await Promise.all(nodes.map((node) => node.close()))

@@ -352,9 +352,9 @@ it("renews a key store by AlterConfigs, rejects a bad one, and keeps the new one
       [KEY, path("b-client.pem"), "ssl.allow.dn.changes"],
       [KEY, path("b-narrow.pem"), "ssl.allow.san.changes"],
       [KEY, directory, "must name a file"],
-      ["listener.name.secure.ssl.truststore.location", "", "public authorities"],
+      ["listener.name.secure.ssl.truststore.location", "", "public CAs"],
       ["listener.name.secure.ssl.truststore.certificates", read("b-ca.pem"), "has both"],
-      ["ssl.keystore.location", path("b-broker.pem"), `Write ${KEY}`],
+      ["ssl.keystore.location", path("b-broker.pem"), `Use ${KEY}`],
       ["listener.name.secure.ssl.client.auth", "required", "cannot be changed at run time"]
     ] as const) {
       expect(await alter(name, value)).toContain(expected)
@@ -457,7 +457,9 @@ describe.skipIf(isMissing("openssl"))("stores", () => {
       }
       await using broker = await start(config)
       expect(await accepts(broker.port, "ann.pem", "node.pem")).toEqual([true, false])
-      await expect(start({ ...config, "ssl.keystore.password": "wrong" })).rejects.toThrow("not with the password")
+      await expect(start({ ...config, "ssl.keystore.password": "wrong" })).rejects.toThrow(
+        "the password is missing or wrong"
+      )
       await expect(start({ ...config, "ssl.truststore.password": "wrong" })).rejects.toThrow("ssl.truststore.password")
     },
     60_000

@@ -115,15 +115,15 @@ describe("settings together", () => {
   const LISTENERS = "listeners=PLAINTEXT://:1,SASL_SSL://:2"
 
   it.each([
-    ["listener.name.sasl_sl.ssl.client.auth=required", "Name one of PLAINTEXT, SASL_SSL"],
-    ["listener.name.plaintext.ssl.client.auth=required", "needs TLS"],
+    ["listener.name.sasl_sl.ssl.client.auth=required", "Use one of PLAINTEXT, SASL_SSL"],
+    ["listener.name.plaintext.ssl.client.auth=required", "requires TLS"],
     ["listener.name.sasl_ssl.ssl.client.auth=yes", "must be one of"],
     ["ssl.client.auht=required", 'Did you mean "ssl.client.auth"?'],
     ["sasl.enabled.mechanisms=GSSAPI", "must be one of"],
-    ["sasl.kerberos.service.name=kafka", "asks for Kerberos"],
+    ["sasl.kerberos.service.name=kafka", "configures Kerberos"],
     ["sasl.enabled.mechanisms=OAUTHBEARER", "Set sasl.oauthbearer.jwks.endpoint.url"],
-    ["ssl.enabled.protocols=TLSv1.1", "Write TLSv1.2"],
-    ["max.connections.per.ip.overrides=example.com:1", "Write IP addresses"],
+    ["ssl.enabled.protocols=TLSv1.1", "Expected TLSv1.2"],
+    ["max.connections.per.ip.overrides=example.com:1", "Expected IP addresses"],
     ["sasl.jaas.config=com.example.LdapLoginModule required;", "login module other than"]
   ])("%s is rejected", (line, expected) => {
     expect(() => properties(LISTENERS, line)).toThrow(expected)

@@ -122,7 +122,7 @@ describe("who the broker is", () => {
     const asked = ["topic", "list", "-b", at("SSL"), "--timeout", "1", "--tls-ca", path("other-ca")]
     const { code, stderr } = await commandLine(...asked)
     expect(code).toBe(1)
-    expect(stderr).toContain("its certificate is of no authority that is trusted here.")
+    expect(stderr).toContain("its certificate is not signed by a trusted CA.")
     expect(stderr).not.toContain("Is a broker running")
   })
 
@@ -222,7 +222,7 @@ describe("a key in another form", () => {
   }
   const start = (config: Record<string, string>) =>
     startBroker({ config: { listeners: "SSL://127.0.0.1:0", ...config } })
-  const WRONG = "not with the password that is given here. Give that of a PEM key as ssl.key.password"
+  const WRONG = "the password is missing or wrong. Set ssl.key.password for a PEM key"
 
   it.skipIf(opensslIsMissing)("is taken with its password: an encrypted PEM key, and PKCS12", async () => {
     openssl("pkcs8", "-topk8", "-in", "broker.pem", "-out", "locked.key", "-passout", "pass:secret")
@@ -271,7 +271,7 @@ describe("a key in another form", () => {
 it("says what is missing where there is no certificate, or none that can be used", async () => {
   const start = (config: Record<string, string>) =>
     startBroker({ config: { listeners: "SSL://127.0.0.1:0", ...config } })
-  await expect(start({})).rejects.toThrow("Name its file with --tls-cert")
+  await expect(start({})).rejects.toThrow("Set its file with --tls-cert")
   await expect(start({ "ssl.keystore.location": path("ca") })).rejects.toThrow("cannot be used")
   await expect(start({ "ssl.keystore.location": path("nowhere") })).rejects.toThrow("no such file")
 })

@@ -33,7 +33,7 @@ it("takes tokens by keys at an https address, once its authority is trusted", as
     await admin.connect()
     await admin.disconnect()
   }
-  await expect(login()).rejects.toThrow("the token is not taken here")
+  await expect(login()).rejects.toThrow("the token was rejected")
   const told = log.mock.calls.flat().join("\n")
   expect(told).toContain(`the keys at ${url} cannot be read`)
   expect(told).toContain("NODE_EXTRA_CA_CERTS")

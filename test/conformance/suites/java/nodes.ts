@@ -153,7 +153,7 @@ const state = async (cases: Cases, tools: JavaTools): Promise<void> => {
     match(await told("cluster-id"), /Cluster ID: [\w-]{22}/)
     if (tools.modern) match(await told("list-endpoints"), /127\.0\.0\.1\s+\d+/)
     // Those of 3.9 show no sentence of a broker's.
-    match(await told("unregister", "--id", "2"), tools.modern ? /Node 2 is alive/ : /InvalidRequestException/)
+    match(await told("unregister", "--id", "2"), tools.modern ? /Node 2 is up/ : /InvalidRequestException/)
     match(await told("unregister", "--id", "9"), /BrokerIdNotRegistered|not registered/)
   })
 
