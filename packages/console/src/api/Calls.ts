@@ -5,6 +5,7 @@
  */
 import type { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { Rpc, RpcGroup, RpcSchema } from "effect/rpc"
+import { parseLines } from "./Ndjson.ts"
 
 type Rpcs = RpcGroup.Rpcs<typeof AdminRpcs>
 export type Tag = Rpcs["_tag"]
@@ -91,7 +92,9 @@ export async function follow<T extends StreamTag>(
       if (done) return
       const lines = (rest + value).split("\n")
       rest = lines.pop()!
-      if (lines.length > 0) take(lines.map((line) => JSON.parse(line) as Item<T>))
+      const { items, failed } = parseLines(lines)
+      if (items.length > 0) take(items as ReadonlyArray<Item<T>>)
+      if (failed !== undefined) throw new CallError(failed._tag, failed.message)
     }
   } catch (error) {
     if (signal.aborted) return
