@@ -1,7 +1,7 @@
 /**
- * Our config keys beside those of Apache Kafka 4.3.1, as `recordConfigs.ts` found them: a key that both have has one type, one
- * default and is changed at run time by both or by none. Every difference is listed here with its reason, and nothing is listed
- * that is no difference.
+ * Compares the config keys of chronik-effect with those of Apache Kafka 4.3.1, as recorded by `recordConfigs.ts`. A
+ * shared key must have the same type and default, and be dynamic in both or in neither. Every difference is listed here
+ * with its reason, and every entry must be a real difference.
  */
 import { readFileSync } from "node:fs"
 import { BROKER_CONFIGS, CLUSTER_DEFAULTS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
@@ -24,29 +24,29 @@ const OURS: Readonly<Record<Kind, ReadonlyMap<string, ConfigDefinition>>> = {
   group: GROUP_CONFIGS
 }
 
-/** Keys of both that differ in default or in when they may be changed. */
+/** Shared keys that differ in their default or in whether they are dynamic. */
 const DIFFERENT: Readonly<Record<string, string>> = {
-  "broker.heartbeat.interval.ms": "fail-over is meant to take less than a second, so nodes report more often",
-  "broker.session.timeout.ms": "the same: a silent node is fenced sooner",
-  "group.coordinator.rebalance.protocols": "the protocols that are served",
-  "leader.imbalance.check.interval.seconds": "a hand-over costs nobody anything, so leaders are back soon",
-  "listener.security.protocol.map": "the protocols of this node's own listeners, fixed at the start",
-  listeners: "on this machine unless told otherwise, fixed at the start",
-  "log.dir": "our own directory",
-  "ssl.endpoint.identification.algorithm": "the authority and the cluster secret identify a node",
+  "broker.heartbeat.interval.ms": "failover should take less than a second, so nodes send heartbeats more often",
+  "broker.session.timeout.ms": "failover should take less than a second, so an unresponsive node is fenced sooner",
+  "group.coordinator.rebalance.protocols": "lists only the supported protocols",
+  "leader.imbalance.check.interval.seconds": "leadership transfers are cheap, so preferred leaders are restored sooner",
+  "listener.security.protocol.map": "lists the protocols of this node's own listeners, and is read-only",
+  listeners: "defaults to localhost, and is read-only",
+  "log.dir": "chronik-effect has its own default directory",
+  "ssl.endpoint.identification.algorithm": "the CA and the cluster secret identify a node",
   "ssl.keystore.type": "the format is detected",
   "ssl.truststore.type": "the format is detected",
-  "socket.listen.backlog.size": "clients that all come back at once are not turned away",
+  "socket.listen.backlog.size": "clients that all reconnect at once are not rejected",
   "process.roles": "every node is a broker; the voters are the controllers",
   "sasl.enabled.mechanisms": "no Kerberos"
 }
 
-/** Keys that Kafka has and we do not, by what their names begin with. */
+/** Name prefixes of the keys that only Kafka has. */
 const ABSENT: Readonly<Record<string, string>> = {
-  "ssl.": "Java classes and stores; the rest of TLS is Node's",
-  "sasl.": "Kerberos, Java classes, and what only a client of OAUTHBEARER needs",
-  "controller.": "Kafka's own quorum; ours is configured by other means",
-  "metadata.": "the log of Kafka's own quorum",
+  "ssl.": "Java classes and stores; Node.js handles the rest of TLS",
+  "sasl.": "Kerberos, Java classes, and settings that only an OAUTHBEARER client needs",
+  "controller.": "the KRaft quorum; chronik-effect configures its quorum differently",
+  "metadata.": "the KRaft metadata log",
   "remote.": "no tiered storage",
   "follower.fetch.last.tiered.offset.enable": "no tiered storage",
   "share.": "no share groups",
@@ -63,28 +63,29 @@ const ABSENT: Readonly<Record<string, string>> = {
   "config.providers": "Java classes",
   "principal.builder.class": "a Java class",
   "security.providers": "Java classes",
-  "cordoned.log.dirs": "one directory a node",
+  "cordoned.log.dirs": "one directory per node",
   "early.start.listeners": "one listener",
-  "initial.broker.registration.timeout.ms": "a node registers when its metadata log serves, or does not start",
+  "initial.broker.registration.timeout.ms":
+    "a node registers as soon as its metadata log is available, or fails to start",
   "socket.connection.setup.timeout": "connections between Kafka's own nodes"
 }
 
-/** Keys of ours that Kafka shows to nobody. */
+/** Keys that chronik-effect lists and Kafka does not. */
 const ADDED: Readonly<Record<string, string>> = {
-  "allow.everyone.if.no.acl.found": "a key of Kafka's authorizer, which is a plugin there",
+  "allow.everyone.if.no.acl.found": "belongs to Kafka's authorizer, which is a plugin in Kafka",
   "disk.stall.timeout.ms": "when a disk counts as stalled",
-  "audit.log.enable": "who did what, in the log",
+  "audit.log.enable": "enables the audit log",
   "log.scrub.bytes.per.second": "Kafka has no scrub",
   "log.scrub.interval.ms": "Kafka has no scrub",
-  "super.users": "a key of Kafka's authorizer, which is a plugin there",
-  "metadata.acks": "when a change of configs is answered in a cluster"
+  "super.users": "belongs to Kafka's authorizer, which is a plugin in Kafka",
+  "metadata.acks": "when a cluster acknowledges a config change"
 }
 
 const absentFor = (name: string): string | undefined => Object.keys(ABSENT).find((prefix) => name.startsWith(prefix))
 
 const rowOf = (definition: ConfigDefinition, kind: Kind): Row => [
   CONFIG_TYPE_ID[definition.type],
-  // A lone node in development starts with other values than a node of a cluster, whose defaults are Kafka's.
+  // A single development node has different defaults from a cluster node, which uses Kafka's.
   (kind === "broker" ? CLUSTER_DEFAULTS.get(definition.name) : undefined) ?? definition.default,
   definition.mutability === "read-only"
 ]
@@ -98,7 +99,7 @@ const differs = (kind: Kind, name: string): boolean => {
 }
 
 describe.each(Object.keys(KAFKA) as ReadonlyArray<Kind>)("the config keys of a %s", (kind) => {
-  it("that both have are alike", () => {
+  it("match Kafka's if both have them", () => {
     for (const [name, kafka] of Object.entries(KAFKA[kind])) {
       const definition = OURS[kind].get(name)
       if (definition === undefined || DIFFERENT[name] !== undefined) continue
@@ -106,17 +107,17 @@ describe.each(Object.keys(KAFKA) as ReadonlyArray<Kind>)("the config keys of a %
     }
   })
 
-  it("that Kafka has are ours, or left out for a reason", () => {
+  it("include all of Kafka's, except those omitted for a listed reason", () => {
     const missing = Object.keys(KAFKA[kind]).filter((name) => !OURS[kind].has(name))
     expect(missing.filter((name) => absentFor(name) === undefined)).toEqual([])
   })
 
-  it("that are ours are Kafka's, or added for a reason", () => {
+  it("include no others, except those added for a listed reason", () => {
     const added = [...OURS[kind].keys()].filter((name) => KAFKA[kind][name] === undefined)
     expect(added.filter((name) => ADDED[name] === undefined)).toEqual([])
   })
 
-  it("keep the type of Kafka's also where they differ", () => {
+  it("have Kafka's type even if they differ otherwise", () => {
     for (const [name, [type]] of Object.entries(KAFKA[kind])) {
       const definition = OURS[kind].get(name)
       if (definition !== undefined) expect(CONFIG_TYPE_ID[definition.type], name).toBe(type)
@@ -128,7 +129,7 @@ describe("the list of differences", () => {
   const kinds = Object.keys(KAFKA) as ReadonlyArray<Kind>
   const missing = kinds.flatMap((kind) => Object.keys(KAFKA[kind]).filter((name) => !OURS[kind].has(name)))
 
-  it("names only what differs, is absent or is added", () => {
+  it("lists only keys that differ, are absent or are added", () => {
     for (const name of Object.keys(DIFFERENT))
       expect(
         kinds.some((kind) => differs(kind, name)),
@@ -145,7 +146,7 @@ describe("the list of differences", () => {
     }
   })
 
-  it("is about a Kafka that was really asked", () => {
+  it("is based on a full recording of Kafka's configs", () => {
     expect(Object.keys(KAFKA.topic).length).toBeGreaterThan(30)
     expect(Object.keys(KAFKA.broker).length).toBeGreaterThan(300)
   })

@@ -126,7 +126,7 @@ describe("the table of APIs agrees with Kafka's", () => {
     const definition = requests.find(({ apiKey }) => apiKey === api.key)!
     const valid = versionRange(definition.validVersions)
     expect(`${api.name}Request`).toBe(definition.name)
-    // Produce is the one API that is advertised below what it decodes.
+    // Produce is the only API that advertises older versions than it can decode.
     expect(api.minVersion).toBe(api.name === "Produce" ? 0 : valid.first)
     expect(api.maxVersion).toBe(definition.latestVersionUnstable ? valid.last - 1 : valid.last)
     expect(api.serves(valid.first)).toBe(true)

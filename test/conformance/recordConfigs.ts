@@ -1,13 +1,13 @@
 /**
- * Makes kafkaConfigs.json: the config keys that a real Kafka has, each with its type, default and whether it is fixed at the
- * start. Nothing else of its answers is kept.
+ * Generates kafkaConfigs.json: the config keys of a real Kafka, each with its type, its default and whether it is
+ * read-only. Nothing else from the responses is kept.
  *
  * ```sh
- * node test/conformance/recordConfigs.ts 19092   # a fresh Kafka of one node on this machine
+ * node test/conformance/recordConfigs.ts 19092   # a new single-node Kafka on this host
  * biome check --write test/conformance/kafkaConfigs.json
  * ```
- * A default is what the key has under the source DEFAULT_CONFIG, or its value where nothing speaks for it. A developer's tool:
- * nothing runs it by itself.
+ * A key's default is its value from the source DEFAULT_CONFIG, or its current value if it has no source. This script is
+ * run only by hand.
  */
 import { writeFileSync } from "node:fs"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"

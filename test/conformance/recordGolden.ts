@@ -1,14 +1,14 @@
 /**
- * Makes the golden frames of packages/core/test/protocol/golden: real bytes of real clients and of a real Kafka.
+ * Generates the golden frames in packages/core/test/protocol/golden: bytes recorded from real clients and a real Kafka.
  *
  * ```sh
- * # a Kafka that advertises the proxy (127.0.0.1:17192) and listens at 127.0.0.1:17092, then:
+ * # Start a Kafka that listens on 127.0.0.1:17092 and advertises the proxy (127.0.0.1:17192), then:
  * node test/conformance/recordGolden.ts 17092 17192
  * ```
- * kcat, kafkajs and @platformatic/kafka talk to it through a recording proxy, and so do the commands given as further
- * arguments, each one shell line. Then our own codec asks every API in every version that this Kafka offers, and its
- * raw answers are kept. Run it twice on a fresh Kafka, whose coordinators are not there yet for the first client.
- * A developer's tool: nothing runs it by itself.
+ * kcat, kafkajs and @platformatic/kafka connect through a recording proxy, and so do the shell commands given as
+ * further arguments. Then our own codec calls every API in every version that this Kafka supports, and the raw
+ * responses are kept. Run the script twice on a new Kafka, whose coordinators are not ready for the first client. This
+ * script is run only by hand.
  */
 import { spawn } from "node:child_process"
 import { once } from "node:events"
@@ -100,7 +100,10 @@ const usePlatformatic = async (): Promise<void> => {
   await admin.close()
 }
 
-/** One request on a connection of its own; undefined when Kafka closes it instead of answering. */
+/**
+ * Sends one request on its own connection. Resolves with undefined if Kafka closes the connection instead of
+ * responding.
+ */
 const ask = async (api: Api, version: number, value: unknown): Promise<Buffer | undefined> => {
   const socket = connect({ host, port: Number(proxyPort) })
   const answered = new Promise<Buffer | undefined>((resolve) => {
@@ -133,7 +136,7 @@ const askEverything = async (): Promise<void> => {
     for (let version = api?.request.versions.first ?? 1; api !== undefined && version <= maxVersion; version++) {
       if (!api.serves(version)) continue
       const answer = await ask(api, version, pruned(api.request, version, questionOf(api.name, about, batch)))
-      if (answer === undefined) console.log(`no answer: ${api.name} ${version}`)
+      if (answer === undefined) console.log(`no response: ${api.name} ${version}`)
     }
   }
   const pages = [{ topicId, topic: "golden", partitions: [{ partition: 0, fetchOffset: 999, partitionMaxBytes: 300 }] }]
@@ -142,11 +145,11 @@ const askEverything = async (): Promise<void> => {
 }
 
 const whole = (bytes: Buffer | undefined): [Uint8Array, number, number] => {
-  if (bytes === undefined) throw new Error("Kafka gave no answer to the first questions")
+  if (bytes === undefined) throw new Error("Kafka did not respond to the initial requests")
   return [bytes, 0, bytes.length]
 }
 
-/** For each API, version and direction the largest frame that is small enough for a fixture. */
+/** Selects, for each API, version and direction, the largest frame that is small enough for a fixture. */
 const selected = (frames: ReadonlyArray<GoldenFrame>): Array<GoldenFrame> => {
   const best = new Map<string, GoldenFrame>()
   for (const frame of frames) {
@@ -179,8 +182,8 @@ const steps: ReadonlyArray<readonly [string, () => Promise<void>]> = [
 for (const [client, use] of steps) {
   proxy.client = client
   const outcome = await Promise.race([use().then(() => "done", String), after(STEP_MS_MAX, "too slow")])
-  if (outcome !== "done") console.log(`${client} did not finish (${outcome}): keeping what it said so far`)
-  // What our own codec sent is no evidence; that Kafka answered it is.
+  if (outcome !== "done") console.log(`${client} did not finish (${outcome}): keeping the frames recorded so far`)
+  // Requests from our own codec prove nothing, so only Kafka's responses to them are kept.
   const kept = proxy.frames.filter(
     (frame) => frame.client === client && (client !== "oracle" || frame.kind === "response")
   )

@@ -1,11 +1,11 @@
 /**
- * Makes packages/core/test/protocol/golden/records: keys and values that a real Kafka wrote into its own topics, and
- * the consumer protocol data that its clients exchanged.
+ * Generates packages/core/test/protocol/golden/records: keys and values that a real Kafka wrote to its internal topics,
+ * and the consumer protocol data that its clients exchanged.
  *
  * ```sh
  * node test/conformance/recordGoldenRecords.ts 17092     # after recordGolden.ts, against the same Kafka
  * ```
- * A developer's tool: nothing runs it by itself.
+ * This script is run only by hand.
  */
 import { writeFileSync } from "node:fs"
 import { setTimeout as after } from "node:timers/promises"
@@ -31,7 +31,7 @@ await consumer.run({
     const kind = `${topic} ${key.readInt16BE(0)} ${value.readInt16BE(0)}`
     const known = kept.get(kind) ?? []
     known.push({ topic, key: key.toString("base64"), value: value.toString("base64") })
-    // The largest say the most.
+    // The largest records exercise the most fields.
     known.sort((a, b) => b.value.length - a.value.length).splice(PER_KIND_MAX)
     kept.set(kind, known)
   }

@@ -1,8 +1,8 @@
 /**
- * A TCP proxy between a client and a Kafka broker that keeps the frames it passes on: how golden bytes are made.
+ * A TCP proxy between a client and a Kafka broker that records the frames it forwards, for golden files.
  *
- * It relays chunks as they come and only looks at them from the side, so a frame that our codec cannot read changes
- * nothing for the two who talk.
+ * It forwards chunks unchanged and parses them separately, so a frame that our codec cannot read does not affect the
+ * connection.
  */
 import { connect, createServer, type Server, type Socket } from "node:net"
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
@@ -13,11 +13,11 @@ export interface GoldenFrame {
   readonly key: number
   readonly version: number
   readonly kind: "request" | "response"
-  /** Everything behind the length. */
+  /** The frame without its length prefix. */
   readonly base64: string
 }
 
-/** Calls `frame` with each whole frame of a stream, without its length. */
+/** Returns a chunk handler that calls `frame` with each complete frame, without its length prefix. */
 export const frameSplitter = (frame: (bytes: Buffer) => void): ((chunk: Buffer) => void) => {
   let rest: Buffer = Buffer.alloc(0)
   return (chunk) => {
@@ -32,7 +32,7 @@ export const frameSplitter = (frame: (bytes: Buffer) => void): ((chunk: Buffer) 
 
 export class RecordingProxy {
   readonly frames: Array<GoldenFrame> = []
-  /** Whose frames the next ones are. */
+  /** The client that the next frames are attributed to. */
   client = "unknown"
   private readonly server: Server
 

@@ -1,10 +1,10 @@
 /**
- * Both brokers with an authorizer: every API that both serve, in every version, asked by somebody with no rights, with rights to some
- * names, and with all.
+ * Compares both brokers with an authorizer enabled. A client calls every shared API in every version, first with no
+ * permissions, then with permissions for some names, then with all.
  *
- * Without logins all are User:ANONYMOUS: who is who is told by the address that he comes from, of which this machine's loopback has many. The
- * usual one may do everything from the first ACLs on, and so may the brokers, which talk to themselves from there. With them (`Logins.ts`) the
- * one is User:admin and the other User:guest.
+ * Without SASL, every client is User:ANONYMOUS, so the ACLs distinguish clients by their loopback source address. The
+ * default address is allowed everything by the first ACLs, because the brokers also connect to themselves from it. With
+ * SASL (`Logins.ts`), the two clients are User:admin and User:guest.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
@@ -24,13 +24,13 @@ import type { Side } from "./Wire.ts"
 
 export const AUTHORIZED: Readonly<Record<string, string>> = {
   "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-  // Until there are ACLs: somebody must make the first.
+  // Lets the test create the first ACLs.
   "allow.everyone.if.no.acl.found": "true"
 }
 
-/** Who asks for all that there is, and how the ACLs name him. */
+/** A client that calls every API, and how the ACLs identify it. */
 interface Guest {
-  /** His connection. */
+  /** The name of its connection. */
   readonly on: string
   readonly principal: string
   readonly host: string
@@ -81,10 +81,10 @@ class Scene {
     this.names = names
   }
 
-  /** Names of topics, groups and transactional ids that are there. */
+  /** Creates a topic, a group and a transactional id for each name. */
   async prepare(): Promise<void> {
     const { run } = this
-    // Kafka counts producers from 0, which is nobody in the answers of refusals.
+    // Uses up Kafka's first producer id, 0, which error responses also use to mean "none".
     const first = { transactionalId: null, transactionTimeoutMs: 10_000 }
     await run.settle("the first producer", InitProducerIdApi, first, ({ errorCode }) => errorCode === 0, 4)
     for (const name of this.names) {
@@ -125,7 +125,7 @@ class Scene {
     await this.settled(who, 0)
   }
 
-  /** A broker of Kafka's knows of ACLs a moment after its controller. */
+  /** Waits for the ACLs, which a Kafka broker sees a moment after its controller. */
   private async settled(who: Guest, count: number): Promise<void> {
     await this.run.settle(
       `${count} ACLs`,
@@ -135,7 +135,7 @@ class Scene {
     )
   }
 
-  /** He asks all that there is. */
+  /** Calls every API as this client. */
   async askAll({ on }: Guest): Promise<void> {
     for (const [key, sample] of SAMPLES) {
       const api = apis.get(key)!
@@ -156,9 +156,9 @@ export const playAccess = async (sides: {
   readonly kafka: Side
   readonly ours: Side
   readonly findings: Findings
-  /** Part of every name. */
+  /** A tag that is included in every resource name. */
   readonly tag: string
-  /** Where clients log in, on either side. */
+  /** The SASL port of each side. */
   readonly logins?: { readonly kafka: number; readonly ours: number } | undefined
 }): Promise<void> => {
   const run = new Run(1, new Prng(1), sides.kafka, sides.ours, sides.findings)

@@ -1,9 +1,9 @@
 /**
- * Records fields, compared and translated.
+ * Compares and translates `records` fields.
  *
- * A fetched records field is compared batch by batch: header fields as numbers, records as bytes after decompression, the CRC
- * by whether it is right. A piece of a batch at the end is left out: clients drop it, and where Kafka cuts is where its
- * files happen to end a read.
+ * Fetched records are compared batch by batch: header fields as numbers, records as decompressed bytes, and the CRC by
+ * whether it is valid. A partial batch at the end is ignored, because clients drop it and its length depends on where
+ * Kafka's read happens to end.
  */
 
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
@@ -26,7 +26,7 @@ export interface BatchView {
   readonly baseSequence: number
   readonly recordsCount: number
   readonly crcIsRight: boolean
-  /** Decompressed, as hexadecimal text. */
+  /** The decompressed records, in hexadecimal. */
   readonly records: string
 }
 
@@ -54,7 +54,7 @@ const viewAt = (bytes: Uint8Array, at: number): BatchView => ({
   records: recordsOf(bytes, at, RecordBatch.sizeInBytes(bytes, at))
 })
 
-/** The whole batches in a records field. */
+/** Returns the complete batches in a `records` field. */
 export const batchesOf = (bytes: Uint8Array): ReadonlyArray<BatchView> => {
   const views: Array<BatchView> = []
   for (let at = 0; bytes.length - at >= RecordBatch.HEADER_BYTES; ) {
@@ -66,7 +66,10 @@ export const batchesOf = (bytes: Uint8Array): ReadonlyArray<BatchView> => {
   return views
 }
 
-/** The batch with our producer id for Kafka's. A CRC that was right stays right, a wrong one stays wrong. */
+/**
+ * Replaces Kafka's producer id in a batch with chronik-effect's. A valid CRC stays valid, and an invalid CRC stays
+ * invalid.
+ */
 export const translateBatch = (symbols: Symbols, bytes: Uint8Array): Uint8Array => {
   if (bytes.length < RecordBatch.HEADER_BYTES) return bytes
   const producerId = RecordBatch.producerId(bytes, 0)

@@ -1,8 +1,9 @@
 /**
- * Two answers to one request, compared field by field as the descriptor of the message lays them out.
+ * Compares two responses to the same request field by field, following the message's descriptor.
  *
- * Gives the differences that are left when ids are taken for each other, times of the present for equal, and wording for
- * what it is. Deliberately knows no excuse: whether a difference has a reason is for the table in `Differences.ts`.
+ * It returns the differences that remain after it maps generated ids to each other, treats current timestamps as equal,
+ * and ignores wording. It allows no exceptions: the rules in `Differences.ts` decide whether a difference is a known
+ * one.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { type Fields, type FieldType, includes, type Message } from "@chronik-effect/core/protocol/Descriptor.ts"
@@ -12,14 +13,14 @@ import { meaningOf, merged, unordered } from "./Fields.ts"
 import type { Kind, Symbols } from "./Symbols.ts"
 
 export interface Difference {
-  /** Names of fields only: what rules are about. */
+  /** The path with field names only, which rules match on. */
   readonly path: string
-  /** With the keys of array elements: what a reader wants to see. */
+  /** The path with the keys of array elements, for reports. */
   readonly place: string
-  /** `undefined`: not there. */
+  /** `undefined` if the value is absent. */
   readonly kafka: unknown
   readonly ours: unknown
-  /** The structs around the field, innermost last: what a rule may look at. */
+  /** The structs around the field in Kafka's response, innermost last, for rules to inspect. */
   readonly kafkaAround: ReadonlyArray<Value>
 }
 
@@ -27,12 +28,12 @@ export type Value = Readonly<Record<string, unknown>>
 
 export interface Sides {
   readonly symbols: Symbols
-  /** Of each node, in the order of their ids. */
+  /** The port of each node, ordered by node id. */
   readonly kafkaPorts: ReadonlyArray<number>
   readonly oursPorts: ReadonlyArray<number>
   readonly kafkaHost: string
   readonly oursHost: string
-  /** Milliseconds: everything after it is the present. */
+  /** Any timestamp after this one counts as the current time. */
   readonly startedMs: number
 }
 
@@ -42,7 +43,7 @@ class Comparison {
   readonly #api: string
   readonly #version: number
   #around: ReadonlyArray<Value> = []
-  /** Elements are being compared of which it is not sure that they belong together. */
+  /** Whether the elements being compared were paired by a guess. */
   #uncertain = false
 
   constructor(sides: Sides, api: string, version: number) {
@@ -93,7 +94,7 @@ class Comparison {
     for (const [at, each] of kafka.entries()) this.value(element, name, path, `${place}[${at}]`, each, ours[at])
   }
 
-  /** Elements with the same key are matched in the order in which they stand, so that a repeated element counts. */
+  /** Matches elements with the same key in order, so that duplicates count. */
   unordered(
     keys: ReadonlyArray<string>,
     element: FieldType,
@@ -111,7 +112,7 @@ class Comparison {
       if (at < 0) unmatched.push(each)
       else this.value(element, name, path, `${place}[${key}]`, each, left.splice(at, 1)[0])
     }
-    // An id that has not been seen yet, of a member that still waits for its answer, has no other way to its like.
+    // An id that has not been seen yet, such as that of a member still waiting to join, can be matched only by a guess.
     const pairs =
       unmatched.length === left.length && keys.length > 0 && keys.every((key) => this.isId(key)) ? unmatched.length : 0
     for (const each of unmatched) {
@@ -125,7 +126,10 @@ class Comparison {
     for (const each of left) this.differ(`${path}[]`, `${place}[${this.keyOf(keys, each, false)}]`, undefined, each)
   }
 
-  /** Takes the first of `left` that may be what `kafka` is: what a client said of itself is the same. */
+  /**
+   * Removes and returns the first element of `left` that could correspond to `kafka`, because its client-chosen id
+   * prefix is the same.
+   */
   likely(keys: ReadonlyArray<string>, kafka: unknown, left: Array<unknown>): unknown {
     const texts = (element: unknown) => keys.map((key) => saidByClient(String((element as Value)[key]))).join(" ")
     const at = left.findIndex((each) => texts(each) === texts(kafka))
@@ -150,7 +154,7 @@ class Comparison {
     return [...byKey.values()]
   }
 
-  /** Kafka's ids are shown as ours: an element is found again by an id that has been seen. */
+  /** Returns an element's key, with Kafka's ids translated, so that elements match on ids that have been seen. */
   keyOf(keys: ReadonlyArray<string>, element: unknown, kafka: boolean): string {
     const part = (alternatives: string): unknown => {
       const names = alternatives.split("|")
@@ -209,7 +213,7 @@ class Comparison {
   sameInBatch(field: string, kafka: BatchView, ours: BatchView): boolean {
     if (field === "producerId") return this.sameId("producer", kafka.producerId, ours.producerId)
     const both = kafka.attributes & ours.attributes
-    // The broker's clock: of all records, or of a transaction's marker.
+    // The broker's clock sets these timestamps: for log append time, and in transaction markers.
     const isPresent =
       ((both & LOG_APPEND_TIME_FLAG) !== 0 && field === "maxTimestamp") ||
       ((both & CONTROL_FLAG) !== 0 && (field === "maxTimestamp" || field === "baseTimestamp"))
@@ -217,14 +221,14 @@ class Comparison {
   }
 }
 
-/** What stands where there is no id; 0 is a producer id as good as any. */
+/** Returns whether the value means "no id". 0 is a valid producer id. */
 const isNone = (kind: Kind, id: unknown): boolean =>
   id === -1 || id === "" || id === ZERO_UUID || (id === 0 && kind !== "producer")
 
 const isEmpty = (value: unknown): boolean =>
   value === undefined || value === null || value === "" || value === ZERO_UUID
 
-/** A list that is a key is one whatever its order. */
+/** Formats a key. The order of a list does not matter. */
 const keyText = (value: unknown): string =>
   Array.isArray(value)
     ? `[${value
@@ -233,7 +237,7 @@ const keyText = (value: unknown): string =>
         .join(",")}]`
     : JSON.stringify(value)
 
-/** A member id is what the client said of itself, then what the broker made. */
+/** A member id is a prefix from the client, followed by a suffix that the broker generates. */
 const unlike = (kafka: string, ours: string): boolean => saidByClient(kafka) !== saidByClient(ours)
 const saidByClient = (memberId: string): string =>
   memberId.replace(/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$|[A-Za-z0-9_-]{22}$/, "")

@@ -1,6 +1,6 @@
 /**
- * The differences from Apache Kafka that have a reason. `npm run oracle` fails on any other, and reports a rule that has
- * matched nothing; docs/internals/kafka-differences.md is made of this table.
+ * The known differences from Apache Kafka, each with its reason. `npm run oracle` fails on any other difference, and
+ * reports rules that matched nothing. docs/internals/kafka-differences.md is generated from these tables.
  */
 import type { Difference, Value } from "./Compare.ts"
 import type { NotAsked, Rule } from "./Rule.ts"
@@ -13,69 +13,84 @@ import { transactionRules } from "./rules/Transactions.ts"
 
 export type { NotAsked, Rule } from "./Rule.ts"
 
-export const rules: ReadonlyArray<Rule> = [
-  ...administrationRules,
-  ...recordRules,
-  ...transactionRules,
-  ...groupRules,
-  ...configRules,
-  ...nodeRules
-]
+/** The rules, by the heading under which the generated page lists them. */
+export const sections: ReadonlyMap<string, ReadonlyArray<Rule>> = new Map([
+  ["Supported APIs and administration", administrationRules],
+  ["Producing and fetching", recordRules],
+  ["Transactions", transactionRules],
+  ["Consumer groups", groupRules],
+  ["Configs", configRules],
+  ["Clusters", nodeRules]
+])
+
+export const rules: ReadonlyArray<Rule> = [...sections.values()].flat()
 
 export const notAsked: ReadonlyArray<NotAsked> = [
   {
-    what: "Produce with null records",
-    reason: "Kafka 4.3.1 never answers it; ours says INVALID_RECORD."
+    what: "A Produce request has null records.",
+    reason: "Kafka 4.3.1 never responds. chronik-effect returns `INVALID_RECORD`."
   },
   {
-    what: "AlterConfigs of the same broker or logger twice",
-    reason: "Kafka 4.3.1 never answers it; ours refuses the second."
+    what: "An AlterConfigs request names the same broker or logger twice.",
+    reason: "Kafka 4.3.1 never responds. chronik-effect rejects the second entry."
   },
   {
-    what: "AlterConfigs of all brokers together, but to validate it",
+    what: "An AlterConfigs request replaces the cluster-wide broker configs. The test sends it only with `validateOnly`.",
     reason:
-      "Kafka refuses it for its eligible leader replicas and ours does it; from there on their configs would differ."
+      "Kafka rejects it, because eligible leader replicas need `min.insync.replicas`. chronik-effect applies " +
+      "it, so the configs would differ from then on."
   },
   {
-    what: "cleanup.policy with an element twice, or with an empty one",
+    what: "`cleanup.policy` has a repeated element or an empty element.",
     reason:
-      "Kafka drops the one and refuses the other, ours keeps and shows what was set. Both compact and delete alike."
+      "Kafka drops a repeated element and rejects an empty one. chronik-effect stores and shows the value as " +
+      "it was set. Compaction and deletion work the same in both."
   },
   {
-    what: "setting configs of share and streams groups",
-    reason: "Kafka takes them; ours, which has no such groups, refuses them as unknown."
+    what: "A request sets configs of share groups or streams groups.",
+    reason: "Kafka accepts them. chronik-effect has no such groups and rejects the configs as unknown."
   },
   {
-    what: "a first commit to a group that is not there in which every offset is refused",
-    reason: "Kafka keeps an empty group of it until its next look for expired offsets; ours makes none."
+    what: "The first OffsetCommit for a new group has only offsets that are rejected.",
+    reason: "Kafka keeps an empty group until its next check for expired offsets. chronik-effect creates no group."
   },
   {
-    what: "a group of which no member has got as far as a sync, after they have gone",
-    reason: "Kafka keeps it as an empty group until its next look for expired offsets; ours has nothing of it to keep."
-  },
-  {
-    what: "Fetch and Metadata by an id of zeros",
+    what: "All members leave a group before any of them has sent SyncGroup.",
     reason:
-      "Kafka fails the whole request with UNKNOWN_SERVER_ERROR, an exception; ours answers UNKNOWN_TOPIC_ID for that topic."
+      "Kafka keeps an empty group until its next check for expired offsets. chronik-effect has stored nothing " +
+      "about the group, so the group disappears."
   },
   {
-    what: "WriteTxnMarkers with a later epoch than the producer has",
+    what: "A Fetch or Metadata request has an all-zero topic id.",
     reason:
-      "Kafka's coordinator then gives up on the transaction, which never ends; ours ends it in all other partitions."
+      "Kafka throws an exception and fails the whole request with `UNKNOWN_SERVER_ERROR`. chronik-effect " +
+      "returns `UNKNOWN_TOPIC_ID` for that topic."
   },
   {
-    what: "with transaction.version 1, InitProducerId of a producer that names its epoch while its transaction is open",
+    what: "A WriteTxnMarkers request has a higher epoch than the producer.",
     reason:
-      "Kafka fences the producer itself, though with transaction.version 2 it gives it the next epoch; ours always does."
+      "Kafka's coordinator then gives up, and the transaction never ends. chronik-effect ends the transaction " +
+      "in all other partitions."
   },
   {
-    what: "a transactional batch that reuses a sequence number of a transaction that has ended",
+    what:
+      "With `transaction.version` 1, a producer sends InitProducerId with its current epoch while its " +
+      "transaction is open.",
     reason:
-      "Kafka acknowledges it as a duplicate, which loses its records; chronik-effect returns UNKNOWN_PRODUCER_ID, so that the client aborts and bumps its epoch."
+      "Kafka fences that same producer, although with `transaction.version` 2 it returns the next epoch. " +
+      "chronik-effect always returns the next epoch."
   },
   {
-    what: "a tie in the choice of a group's protocol, and who leads when the leader of three or more leaves",
-    reason: "Kafka takes whom its hash map happens to hold first; ours takes the first in the order of joining."
+    what: "A transactional batch reuses a sequence number of a transaction that has ended.",
+    reason:
+      "Kafka acknowledges the batch as a duplicate, which loses its records. chronik-effect returns " +
+      "`UNKNOWN_PRODUCER_ID`, so that the client aborts and bumps its epoch."
+  },
+  {
+    what: "The vote for a group's protocol is tied, or the leader leaves a group of three or more members.",
+    reason:
+      "Kafka picks the protocol or member that comes first in its hash map. chronik-effect picks the first in " +
+      "join order."
   }
 ]
 

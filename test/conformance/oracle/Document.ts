@@ -1,44 +1,65 @@
 /**
- * docs/internals/kafka-differences.md, made of the table of differences.
+ * Generates docs/internals/kafka-differences.md from the rules in `Differences.ts`.
  */
 import { resolve } from "node:path"
-import { notAsked, type Rule, rules } from "./Differences.ts"
+import { notAsked, type Rule, sections } from "./Differences.ts"
+import { NOT_HERE, OTHER_DEFAULTS } from "./rules/Configs.ts"
 
 export const DOCUMENT_PATH = resolve(import.meta.dirname, "../../../docs/internals/kafka-differences.md")
 
 const HEAD = `# Differences from Apache Kafka
 
-\`npm run oracle\` sends the same seeded script of requests to Apache Kafka 4.3.1 and to chronik-effect and compares the
-answers field by field, modulo ids, times, endpoints, throttle times and wording; \`npm run oracle -- --nodes 3\` asks two clusters what only
-clusters can be asked, with a node killed at the end; \`--access\` gives both an authorizer and asks every API with no, some and all rights,
-\`--access --scram\` as users who log in by SCRAM; \`--listeners\` tries each certificate and user on five listeners with different
-security. Seeds with an even number are played with \`transaction.version\` 1. Each difference
-that is left is listed here with its reason; any other one fails the command. This page is made of the table in
-\`test/conformance/oracle/Differences.ts\` by \`npm run oracle -- --write-docs\`; a test checks that it is up to date.
+<!-- Generated from test/conformance/oracle/Differences.ts by \`npm run oracle -- --write-docs\`. Do not edit. -->
 
-Not compared, in any answer: the wording of messages and documentation (their presence is; null and "" are both none), throttle times, free and total
-bytes of a disk, the epoch of the finalized features. Orders that Kafka takes from hash maps are no promise: such lists are
-compared as sets. A piece of a batch at the end of a fetched partition is left out of the comparison: clients drop it.
-`
+The [differential test](conformance.md) sends the same requests to Apache Kafka 4.3.1 and to chronik-effect, and compares the
+responses field by field. This page lists every known difference with its reason, and any other difference fails the test.`
 
-const NOT_ASKED = "Not asked, because no comparison could tell it from a mistake:\n"
+const NOT_TESTED = `The test does not send these requests, because it could not tell the known difference from a bug, or because Kafka's
+response is not deterministic.`
 
-const cell = (text: string): string => text.replaceAll("|", "\\|")
+const ONLY_IN_KAFKA = `These configs are for Kerberos, a broker's own SASL login, Java's TLS implementation, share groups, streams groups, KRaft,
+tiered storage, telemetry and Java plugins. Each entry is a name prefix. chronik-effect may have some configs with the prefix, but
+not all of Kafka's.`
 
-const row = (rule: Rule): string => {
-  const versions = rule.versions === undefined ? "all" : `${rule.versions[0]}-${rule.versions[1]}`
-  const path = typeof rule.path === "string" ? rule.path : rule.path.source
-  return `| ${rule.api === "*" ? "any" : rule.api} | ${versions} | \`${cell(path)}\` | ${cell(rule.what)} | ${cell(rule.reason)} |`
+const row = (cells: ReadonlyArray<string>): string =>
+  `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`
+
+const table = (header: ReadonlyArray<string>, rows: ReadonlyArray<ReadonlyArray<string>>): string =>
+  [row(header), row(header.map(() => "---")), ...rows.map(row)].join("\n")
+
+const apiOf = ({ api, versions }: Rule): string => {
+  const name = api === "*" ? "Several" : api
+  if (versions === undefined) return name
+  const [first, last] = versions
+  return first === last ? `${name} v${first}` : `${name} v${first} to v${last}`
 }
 
-export const renderDocument = (): string =>
-  [
+const ruleTable = (rules: ReadonlyArray<Rule>): string =>
+  table(
+    ["API", "Difference", "Reason"],
+    rules.map((rule) => [apiOf(rule), rule.what, rule.reason])
+  )
+
+export const renderDocument = (): string => {
+  const blocks = [
     HEAD,
-    "| API | versions | field | difference | reason |",
-    "|---|---|---|---|---|",
-    ...rules.map(row),
-    "",
-    NOT_ASKED,
-    ...notAsked.map(({ what, reason }) => `- ${what}: ${reason}`),
-    ""
-  ].join("\n")
+    ...[...sections].flatMap(([title, rules]) => [`## ${title}`, ruleTable(rules)]),
+    "## Differences that the test avoids",
+    NOT_TESTED,
+    table(
+      ["Case", "Difference"],
+      notAsked.map(({ what, reason }) => [what, reason])
+    ),
+    "## Broker configs with different defaults",
+    table(
+      ["Config", "Reason"],
+      [...OTHER_DEFAULTS].map(([name, reason]) => [`\`${name}\``, reason])
+    ),
+    "## Broker configs that only Kafka has",
+    ONLY_IN_KAFKA,
+    NOT_HERE.toSorted()
+      .map((prefix) => `- \`${prefix}\``)
+      .join("\n")
+  ]
+  return `${blocks.join("\n\n")}\n`
+}

@@ -1,8 +1,9 @@
 /**
- * What the fields of answers mean to a comparison: which hold ids, times, endpoints, wording, and where order is no promise.
+ * Defines how response fields are compared: which hold ids, times, endpoints or free text, and which lists are
+ * unordered.
  *
- * Rules by the name of a field hold in every API, rules by a path (`Api.field.field`) in one. What is not named here is
- * compared as it is.
+ * An entry by field name applies to every API, and an entry by path (`Api.field.field`) to one API. All other fields
+ * are compared literally.
  */
 import type { Kind } from "./Symbols.ts"
 
@@ -10,9 +11,9 @@ export type Meaning =
   | "literal"
   /** Not compared. */
   | "ignored"
-  /** A text or none: wording is free, presence is not. */
+  /** Free text: only its presence is compared. */
   | "wording"
-  /** The present, as each broker's clock shows it; any other time is literal. */
+  /** The current time on each broker's clock. Any other time is compared literally. */
   | "present"
   | "host"
   | "port"
@@ -45,7 +46,7 @@ const byName: Readonly<Record<string, Meaning>> = {
 }
 
 const byPath: Readonly<Record<string, Meaning>> = {
-  // Of clients, not of brokers.
+  // These are client hosts, not broker hosts.
   "DescribeAcls.resources.acls.host": "literal",
   "DeleteAcls.filterResults.matchingAcls.host": "literal"
 }
@@ -54,8 +55,8 @@ export const meaningOf = (api: string, path: string, name: string, kind: string)
   byPath[`${api}.${path}`] ?? byName[name] ?? (kind === "uuid" ? { id: "uuid" } : "literal")
 
 /**
- * Arrays whose order is no promise: Kafka builds them from hash maps. Their elements are matched by these fields; "a|b" is
- * the first of the two that is not empty. Without fields the whole elements are matched.
+ * Arrays with no guaranteed order, because Kafka builds them from hash maps. Elements are matched by these fields, or
+ * as a whole if no fields are listed. "a|b" means the first of the two that is not empty.
  */
 export const unordered: Readonly<Record<string, ReadonlyArray<string>>> = {
   "Produce.responses": ["name|topicId"],
@@ -134,8 +135,8 @@ export const unordered: Readonly<Record<string, ReadonlyArray<string>>> = {
 }
 
 /**
- * Lists in which one topic may stand several times, because the partitions that failed come first: such elements are put
- * together before the comparison, by the fields of `unordered`.
+ * Lists in which a topic can appear several times, because failed partitions come first. Such elements are merged
+ * before the comparison, by the fields in `unordered`.
  */
 export const merged: Readonly<Record<string, string>> = {
   "Fetch.responses": "partitions",

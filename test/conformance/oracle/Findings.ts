@@ -1,5 +1,5 @@
 /**
- * What came of the comparisons: counts, differences with a reason, and differences without one, grouped.
+ * Collects the results of a differential test: counts, known differences, and groups of unexplained differences.
  */
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import type { Difference, Value } from "./Compare.ts"
@@ -18,7 +18,7 @@ export interface Unexplained {
   readonly versions: Set<number>
 }
 
-/** A Buffer comes to a replacer as what its `toJSON` has made of it. */
+/** Returns bytes in hexadecimal. A JSON replacer receives a Buffer as the result of its `toJSON`. */
 const bytesOf = (value: unknown): string | undefined => {
   if (value instanceof Uint8Array) return Buffer.from(value).toString("hex")
   const { type, data } = (value ?? {}) as { type?: unknown; data?: ReadonlyArray<number> }
@@ -36,7 +36,7 @@ export const shown = (value: unknown, lengthMax = 600): string => {
   return text.length > lengthMax ? `${text.slice(0, lengthMax)}… (${text.length} characters)` : text
 }
 
-/** Values that vary from case to case do not make a difference a new one. */
+/** Returns a grouping key, so that values that vary between cases do not count as new differences. */
 const grouped = (value: unknown): string => {
   if (value === undefined) return "none"
   if (value === null || typeof value === "boolean") return String(value)
@@ -61,7 +61,7 @@ export class Findings {
     for (const rule of rules) this.matched.set(rule, 0)
   }
 
-  /** `whole`: a request of that version, of which an answer can be expected. */
+  /** Records a request. `whole` is whether it is well formed, so that a response is expected. */
   asked(seed: number, step: number, api: Api, version: number, request: Value, whole = true): void {
     this.requests++
     if (!whole) this.malformed++
@@ -70,7 +70,7 @@ export class Findings {
     this.#trace?.(`${seed}/${step} ${api.name} ${version} ${shown(request, 4000)}`)
   }
 
-  /** Whether every difference has a reason. */
+  /** Records a comparison, and returns whether a rule explains every difference. */
   compared(
     seed: number,
     step: number,
@@ -84,7 +84,8 @@ export class Findings {
     for (const difference of differences) {
       const rule = ruleFor(api.name, version, difference, request)
       this.#trace?.(
-        `${seed}/${step}   ${difference.place}: Kafka ${shown(difference.kafka)}, ours ${shown(difference.ours)}`
+        `${seed}/${step}   ${difference.place}: Kafka ${shown(difference.kafka)}, chronik-effect ` +
+          `${shown(difference.ours)}`
       )
       if (rule !== undefined) {
         this.explained++

@@ -1,6 +1,7 @@
 /**
- * Listeners with different security. Both brokers get the same `server.properties`, and every client tries every listener: with each
- * certificate or none, and with each user. Then both are asked to change a key store at run time.
+ * Compares listeners with different security settings. Both brokers get the same `server.properties`. Clients try every
+ * listener with each certificate or none, and with each user. Then the test changes a key store on both brokers at run
+ * time.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { connect, type Socket } from "node:net"
@@ -59,7 +60,7 @@ const settingsOf = (ports: Ports, directory: string): Readonly<Record<string, st
   }
 }
 
-/** Undefined if the broker closes the connection. */
+/** Sends a request. Resolves with undefined if the broker closes the connection. */
 const ask = <Req, Res>(socket: Socket, api: Api<Req, Res>, version: number, value: Partially<Req>) =>
   new Promise<Res | undefined>((resolve) => {
     if (socket.destroyed) return resolve(undefined)
@@ -80,7 +81,7 @@ const visit = async (port: number, name: Name, certificate: string | undefined, 
   const socket = protocol.endsWith("SSL")
     ? connectTls({ host, port, rejectUnauthorized: false, ...own })
     : connect(port, host)
-  // A rejected handshake is an error and then a close; the close is the outcome.
+  // A rejected handshake causes an error and then a close. The close is the outcome.
   socket.on("error", () => {})
   try {
     let offered = ""
@@ -111,7 +112,7 @@ const alter = async (ports: Ports, name: string, value: string): Promise<string>
 
 const RENEWAL_MS_MAX = 20_000
 
-/** Outcomes by question. */
+/** Returns the outcome of each check, by its description. */
 const outcomesOf = async (ports: Ports, files: Files, directory: string): Promise<ReadonlyMap<string, string>> => {
   const outcomes = new Map<string, string>()
   for (const name of NAMES) {
@@ -134,7 +135,7 @@ const outcomesOf = async (ports: Ports, files: Files, directory: string): Promis
   ] as const) {
     outcomes.set(`set ${name}=${file}`, await alter(ports, name, join(directory, file)))
   }
-  // A Kafka broker applies a change a moment after its controller has answered.
+  // A Kafka broker applies a change a moment after its controller has responded.
   let after = await login()
   for (const endMs = Date.now() + RENEWAL_MS_MAX; after === before && Date.now() < endMs; ) after = await login()
   return outcomes.set("LOGIN after the renewal", after)
@@ -146,7 +147,7 @@ const freePorts = async (): Promise<Ports> => {
   return ports as Ports
 }
 
-/** Whether both brokers behave the same. */
+/** Returns whether both brokers behave the same. */
 export const playListeners = async (say: (text: string) => void): Promise<boolean> => {
   const directory = mkdtempSync(join(tmpdir(), "oracle-listeners-"))
   const files = new Map<string, string>()
@@ -184,8 +185,8 @@ export const playListeners = async (say: (text: string) => void): Promise<boolea
     const different = [...expected].filter(([question, outcome]) => found.get(question) !== outcome)
     for (const [question, outcome] of expected) say(`${question}: ${outcome}`)
     for (const [question, outcome] of different)
-      say(`DIFFERENT ${question}: Kafka ${outcome}, ours ${found.get(question)}`)
-    say(`${expected.size} questions, ${different.length} differences`)
+      say(`DIFFERENT ${question}: Kafka ${outcome}, chronik-effect ${found.get(question)}`)
+    say(`${expected.size} checks, ${different.length} differences`)
     return different.length === 0
   } finally {
     await Promise.all([kafka.end(), ours.dispose()])

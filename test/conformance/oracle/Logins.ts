@@ -1,6 +1,6 @@
 /**
- * Users who log in by SCRAM, the same on both brokers: a second listener beside the usual one, and who comes by it. The brokers themselves, and
- * whoever makes the users, come by the usual one.
+ * Sets up the same SCRAM users on both brokers, with a SASL listener next to the default listener. The brokers
+ * themselves, and the client that creates the users, connect to the default listener.
  */
 
 import { pbkdf2Sync } from "node:crypto"
@@ -38,13 +38,13 @@ const SCRAM_USERS: Readonly<Record<string, string>> = {
   "super.users": "User:ANONYMOUS;User:admin"
 }
 
-/** For ours. */
+/** Returns the settings for chronik-effect. */
 export const loginSettings = (open: number, login: number): Readonly<Record<string, string>> => ({
   ...SCRAM_USERS,
   listeners: listeners(open, login)
 })
 
-/** For Kafka, whose controllers listen at the next port. */
+/** Returns the settings for Kafka, which also needs a controller listener. */
 export const kafkaLoginSettings = (ports: NodePorts, login: number): Readonly<Record<string, string>> => {
   const all = listeners(ports.client, login, `,CONTROLLER://127.0.0.1:${ports.controller}`)
   const scram = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
@@ -58,7 +58,7 @@ export const kafkaLoginSettings = (ports: NodePorts, login: number): Readonly<Re
   }
 }
 
-/** Both brokers are given the same keys of the same password. */
+/** Creates the users, with the same salted password on both brokers. */
 export const makeUsers = async (run: Run): Promise<void> => {
   const upsertions = [ADMIN, GUEST].map(({ user, mechanism }) => {
     const [digest, length] = mechanism === "SCRAM-SHA-256" ? (["sha256", 32] as const) : (["sha512", 64] as const)
@@ -72,17 +72,17 @@ export const makeUsers = async (run: Run): Promise<void> => {
     }
   })
   await run.ask(AlterUserScramCredentialsApi, { deletions: [], upsertions })
-  // A broker of Kafka's knows of them a moment after its controller.
+  // A Kafka broker sees the users a moment after its controller.
   await run.settle("users", DescribeUserScramCredentialsApi, { users: null }, ({ results }) => results.length === 2)
 }
 
-/** From now on each connection of the side logs in, but those of strangers. */
+/** Makes each new connection of the side authenticate, unless its name starts with "unauthenticated". */
 export const logsIn = async (side: Side, port: number): Promise<void> => {
   await side.close()
   side.door = {
     port,
     enter: async (name, wire) => {
-      if (!name.startsWith("stranger")) await logIn(wire, name.startsWith("guest") ? GUEST : ADMIN)
+      if (!name.startsWith("unauthenticated")) await logIn(wire, name.startsWith("guest") ? GUEST : ADMIN)
     }
   }
 }
@@ -90,12 +90,13 @@ export const logsIn = async (side: Side, port: number): Promise<void> => {
 const logIn = async (wire: Wire, { user, mechanism }: Login): Promise<void> => {
   const ask = async <Req, Res>(api: Api<Req, Res>, version: number, value: Partially<Req>): Promise<Res> => {
     const answer = await wire.ask(Buffer.concat(encodeRequestFrame(api, version, 0, "oracle", value)))
-    if (typeof answer === "string") throw new Error(`${user} logs in, and the connection is ${answer}`)
+    if (typeof answer === "string")
+      throw new Error(`${user} got no response during authentication: the connection is ${answer}`)
     return decodeResponse(api, version, answer, 0, answer.length).value
   }
   const say = async (text: string): Promise<string> => {
     const { errorCode, errorMessage, authBytes } = await ask(SaslAuthenticateApi, 2, { authBytes: Buffer.from(text) })
-    if (errorCode !== 0) throw new Error(`${user} may not log in: ${errorCode} ${errorMessage}`)
+    if (errorCode !== 0) throw new Error(`Authentication of ${user} failed: ${errorCode} ${errorMessage}`)
     return Buffer.from(authBytes).toString()
   }
   await ask(SaslHandshakeApi, 1, { mechanism })
@@ -109,9 +110,9 @@ const logIn = async (wire: Wire, { user, mechanism }: Login): Promise<void> => {
   await say(`${final},p=${Buffer.from(proof).toString("base64")}`)
 }
 
-/** What those are told who do not get in. */
+/** Compares the responses to clients that fail to authenticate. */
 export const askAsStrangers = async (run: Run): Promise<void> => {
-  const [wrong, early, plain] = ["stranger 1", "stranger 2", "stranger 3"] as const
+  const [wrong, early, plain] = ["unauthenticated 1", "unauthenticated 2", "unauthenticated 3"] as const
   for (const message of ["n,,n=nobody,r=oracle", "", "n=guest,r=oracle", "n,a=admin,n=guest,r=oracle"]) {
     await run.ask(SaslHandshakeApi, { mechanism: "SCRAM-SHA-256" }, { version: 1, on: wrong })
     await run.ask(SaslAuthenticateApi, { authBytes: Buffer.from(message) }, { version: 2, on: wrong })

@@ -1,12 +1,12 @@
 /**
- * A move: a few requests that belong together, with the waits between them that make both brokers' answers certain.
+ * A step of the script: a few related requests, with the waits that make the responses of both brokers deterministic.
  */
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import type { World } from "./World.ts"
 
 export interface Move {
   readonly name: string
-  /** It is made only when both brokers serve all of these. */
+  /** The step runs only if both brokers support all of these APIs. */
   readonly apis: ReadonlyArray<Api>
   readonly weight: number
   readonly make: (world: World) => Promise<void>

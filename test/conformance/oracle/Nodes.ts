@@ -1,9 +1,9 @@
 /**
- * What only a cluster of three can be asked: every node says who leads, refuses what another one leads and names it, moves
- * replicas and leaders, and misses a node that is gone.
+ * Compares two clusters of three nodes: leader metadata, errors from nodes that are not the leader, reassignments,
+ * elections, and a node failure.
  *
- * One scene in a fixed order, each question in every version that both serve and, where it matters, to every node. Topics get
- * their replicas by name, so that both clusters look alike.
+ * This is one scenario in a fixed order. Each request is sent in every shared version and, if it matters, to every
+ * node. Topics have explicit replica assignments, so that both clusters have the same layout.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
@@ -32,7 +32,7 @@ import { playTransactions } from "./NodesTransactions.ts"
 import { Run } from "./Run.ts"
 
 const NODES = [1, 2, 3]
-/** The first of each leads. */
+/** The first replica of each partition is its leader. */
 const SPREAD = [
   [1, 2, 3],
   [2, 3, 1],
@@ -47,9 +47,9 @@ export interface Clusters {
   readonly kafka: Running
   readonly ours: Running
   readonly findings: Findings
-  /** Part of every name. */
+  /** A tag that is included in every resource name. */
   readonly tag: string
-  /** Nothing but this. */
+  /** The only part of the scenario to run. */
   readonly only: string | undefined
 }
 
@@ -62,7 +62,7 @@ class Scene {
     this.tag = tag
   }
 
-  /** In every version that both serve, of each of these nodes. */
+  /** Sends the request in every shared version to each of the given nodes. */
   async ask<Req, Res>(
     api: Api<Req, Res>,
     value: Partially<Req>,
@@ -75,7 +75,7 @@ class Scene {
     }
   }
 
-  /** Each node shows these replicas, all in sync, and `leaders`, which are the first ones unless told otherwise. */
+  /** Waits until every node shows these replicas, all in sync, and `leaders`, which default to the first replicas. */
   async shown(name: string, replicas: Replicas, leaders = replicas.map(([first]) => first!)): Promise<void> {
     for (const node of NODES) {
       await this.run.settle(
@@ -112,7 +112,7 @@ export const playNodes = async ({ kafka, ours, findings, tag, only }: Clusters):
   await run.learn()
   const scene = new Scene(run, tag)
   if (only !== undefined && only !== "transactions")
-    throw new Error(`Of two clusters only transactions can be asked alone, not ${only}.`)
+    throw new Error(`With --nodes, --only must be "transactions", but is "${only}".`)
   const led = [
     [1, 2, 3],
     [1, 3, 2]
@@ -144,7 +144,7 @@ const views = async (scene: Scene, name: string): Promise<void> => {
   await scene.ask(DescribeQuorumApi, { topics: [{ topicName: name, partitions: [{ partitionIndex: 0 }] }] })
 }
 
-/** Partition 0 is led by node 1: what the others say about it. */
+/** Sends requests for partition 0, which node 1 leads, to the other nodes. */
 const elsewhere = async (scene: Scene, { name, id }: { readonly name: string; readonly id: string }): Promise<void> => {
   const others = { nodes: [2, 3] }
   const records = buildBatch([{ key: null, value: Buffer.from("one"), timestamp: scene.run.startedMs }])
@@ -252,7 +252,7 @@ const moves = async (scene: Scene): Promise<void> => {
     ...TIMEOUT,
     topics: [{ name, partitionIndexes: [0] }]
   })
-  // The same replicas with another one in front: nothing moves, and the leader stays until it is elected.
+  // The same replicas in a different order: no data moves, and the leader stays until an election.
   await scene.run.ask(AlterPartitionReassignmentsApi, move([3, 2]))
   await scene.shown(name, [[3, 2]], [2])
   const elect = (electionType: number, partitions: ReadonlyArray<number>) => ({
@@ -267,12 +267,15 @@ const moves = async (scene: Scene): Promise<void> => {
   await scene.ask(ElectLeadersApi, { ...TIMEOUT, electionType: 0, topicPartitions: null }, { from: 1 })
 }
 
-/** A node was killed: the others fence it, lead what it led, and keep its place. */
+/**
+ * Checks the cluster after a node is killed: the others fence it, take over its partitions, and keep it in the replica
+ * lists.
+ */
 const withoutOne = async (scene: Scene, name: string): Promise<void> => {
   const living = NODES.filter((node) => node !== KILLED)
   for (const node of living) {
     await scene.run.settle(
-      `node ${KILLED} is missed on node ${node}`,
+      `node ${node} sees that node ${KILLED} is down`,
       MetadataApi,
       { topics: [{ name }], allowAutoTopicCreation: false },
       ({ brokers, topics: [topic] }) =>

@@ -1,8 +1,8 @@
 /**
- * Transactions in two clusters of three: their coordinators, their group's and the leader of their partitions are three nodes, and whoever
- * asks the wrong one is told so.
+ * Compares transactions in two clusters of three nodes. The transaction coordinator, the group coordinator and the
+ * partition leader can be different nodes, and a request to the wrong node must be rejected.
  *
- * Which node coordinates an id is each cluster's own affair: each side is asked where its own is.
+ * Each cluster chooses its own coordinator for an id, so the test looks it up on each side.
  */
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
@@ -24,7 +24,7 @@ const TRANSACTION = 1
 
 type Ask = (api: Api, value: object, options: { readonly nodes: ReadonlyArray<string> }) => Promise<void>
 
-/** The node that coordinates each key: Kafka's, then ours. */
+/** Returns the coordinator of each key: first Kafka's, then chronik-effect's. */
 const coordinators = async (
   run: Run,
   keys: ReadonlyArray<string>,
@@ -60,25 +60,32 @@ export const playTransactions = async (
   const [atId, atGroup] = [await coordinators(run, ids, TRANSACTION), await coordinators(run, groups, GROUP)]
   const loaded = ({ errorCode }: { readonly errorCode: number }) => errorCode === 0
   for (const node of [1, 2, 3]) {
-    // Kafka's first id is 0, which stands in answers that have none, too: nobody here shall get it.
+    // Uses up Kafka's first producer id, 0, which responses also use to mean "none".
     const anew = { transactionalId: null, transactionTimeoutMs: 1_000 }
-    await run.settle("producer ids are there", InitProducerIdApi, anew, loaded, 4, `settle@${node}`)
+    await run.settle("producer ids are available", InitProducerIdApi, anew, loaded, 4, `settle@${node}`)
   }
   for (const [i, transactionalId] of ids.entries()) {
     const warm = { transactionalId, transactionTimeoutMs: 60_000 }
-    await run.settle("its transactions are loaded", InitProducerIdApi, warm, loaded, 4, `settle@${placeOf(atId[i]!)}`)
+    await run.settle(
+      "the transaction coordinator is loaded",
+      InitProducerIdApi,
+      warm,
+      loaded,
+      4,
+      `settle@${placeOf(atId[i]!)}`
+    )
   }
   const first = await create("told")
   await ofOthers({ transactionalId: ids[0]!, groupId: groups[0]! }, first, atId[0]!, atGroup[0]!, ask)
   for (const [i, transactionalId] of ids.entries()) {
     const nodes = { transactions: placeOf(atId[i]!), group: placeOf(atGroup[i]!), leader: "1" }
-    // Of its own: what one leaves open is nothing to the next.
+    // Each producer gets its own topic, so that a transaction left open does not affect the next producer.
     const topic = i === 0 ? first : await create(`told-${i}`)
     await live(new Teller(run, topic, { transactionalId, groupId: groups[i]! }, nodes))
   }
 }
 
-/** What nodes say of an id, a group and a partition that are another one's. */
+/** Sends requests for a transactional id, a group and a partition to nodes that are not responsible for them. */
 const ofOthers = async (
   { transactionalId, groupId }: Names,
   { name, id }: NamedTopic,

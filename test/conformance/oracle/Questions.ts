@@ -1,12 +1,12 @@
 /**
- * One plausible request for each API, from which every version is asked of a real Kafka. Fields that a version lacks
- * are left out by `pruned`. The topic that it is about exists when these are asked.
+ * One plausible sample request for each API, which is sent to a real Kafka in every version. `pruned` removes the
+ * fields that a version lacks. The topic must exist when the requests are sent.
  */
 import { type Fields, type FieldType, includes, type Message } from "@chronik-effect/core/protocol/Descriptor.ts"
 
 type Value = Record<string, unknown>
 
-/** Places in the questions for what only the caller can tell: see `filled`. */
+/** Placeholders for the values that the caller provides (see `filled`). */
 const topic = Symbol("topic")
 const groupId = Symbol("group id")
 const otherGroupId = Symbol("another group id")
@@ -39,7 +39,7 @@ const questions: Readonly<Record<string, Value>> = {
     groups: [{ groupId, topics: [{ name: topic, topicId, partitionIndexes: [0, 1] }] }]
   },
   FindCoordinator: { key: groupId, coordinatorKeys: [groupId] },
-  // Of a member that is not there: one that joins would stay.
+  // Uses an unknown member, because a member that joined would stay in the group.
   JoinGroup: {
     groupId: otherGroupId,
     memberId: "nobody",
@@ -172,7 +172,7 @@ const questions: Readonly<Record<string, Value>> = {
   RemoveRaftVoter: { clusterId: "another", voterId: 1, voterDirectoryId: "AAAAAAAAAAAAAAAAAAAAAQ" }
 }
 
-/** What a question is about. */
+/** The resources that a sample request refers to. */
 export interface About {
   readonly topic: string
   readonly topicId: string
@@ -186,7 +186,7 @@ const filled = (value: unknown, known: ReadonlyMap<unknown, unknown>): unknown =
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, filled(each, known)]))
 }
 
-/** The question for an API; `records` is a batch to produce into the topic. */
+/** Returns the sample request for an API. `records` is a batch to produce to the topic. */
 export const questionOf = (api: string, about: About, records: Uint8Array): Value => {
   const known = new Map<unknown, unknown>([
     [topic, about.topic],
@@ -212,6 +212,6 @@ const pruneFields = (fields: Fields, version: number, value: Value): Value =>
       .map(([name, each]) => [name, prune(fields[name]!.type, version, each)])
   )
 
-/** The value without the fields that this version lacks. */
+/** Returns the value without the fields that this version lacks. */
 export const pruned = (message: Message<unknown>, version: number, value: Value): Value =>
   pruneFields(message.fields, version, value)

@@ -1,6 +1,6 @@
 /**
- * Kafka's raw answers through our codec: decoded, encoded again, compared byte by byte; and which (API, version) pairs
- * have been seen with something in them.
+ * Decodes and re-encodes Kafka's raw responses with our codec, and compares the bytes. It also tracks which (API,
+ * version) pairs have been seen with content.
  */
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { includes } from "@chronik-effect/core/protocol/Descriptor.ts"
@@ -18,7 +18,7 @@ const holdsContent = (value: unknown): boolean => {
   return typeof value === "object" ? Object.values(value).some(holdsContent) : true
 }
 
-/** A list with something in it, or, where this version of the message has none, an answer that is no error. */
+/** Returns whether a response has a non-empty list or, if this version has no lists, no error. */
 const hasContent = (api: Api, version: number, value: Value): boolean => {
   const lists = Object.entries(api.response.fields).filter(
     ([, field]) => field.type.kind === "array" && includes(field.versions, version) && !includes(field.tagged, version)
@@ -30,7 +30,7 @@ const hasContent = (api: Api, version: number, value: Value): boolean => {
 export class RoundTrips {
   readonly #seen = new Map<string, Seen>()
   identical = 0
-  /** What did not come back as it was: a defect of our codec. */
+  /** The responses that changed in the round trip. Each is a bug in our codec. */
   readonly broken: Array<string> = []
 
   check(api: Api, version: number, correlationId: number, raw: Uint8Array, value: Value): void {
@@ -38,7 +38,7 @@ export class RoundTrips {
     if (Buffer.compare(again, raw) === 0) this.identical++
     else
       this.broken.push(
-        `${api.name} ${version}: Kafka ${Buffer.from(raw).toString("hex")}, again ${again.toString("hex")}`
+        `${api.name} ${version}: Kafka ${Buffer.from(raw).toString("hex")}, re-encoded ${again.toString("hex")}`
       )
     const key = `${api.key} ${version}`
     const seen = this.#seen.get(key) ?? { answers: 0, withContent: 0 }
@@ -47,7 +47,7 @@ export class RoundTrips {
     if (hasContent(api, version, value)) seen.withContent++
   }
 
-  /** Of the pairs that were asked: how many were seen with content, and which were not. */
+  /** Returns how many of the requested pairs were seen with content, and which were not. */
   coverage(asked: ReadonlyArray<{ readonly api: Api; readonly version: number }>): {
     readonly full: number
     readonly missing: ReadonlyArray<string>

@@ -1,5 +1,5 @@
 /**
- * One difference from Apache Kafka with its reason, and what such rules look at.
+ * The type of a rule, which allows one known difference from Apache Kafka, and helpers for writing rules.
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Difference, Value } from "./Compare.ts"
@@ -7,25 +7,34 @@ import type { Difference, Value } from "./Compare.ts"
 export interface Rule {
   /** An API's name, or "*" for all. */
   readonly api: string
-  /** Inclusive; absent: all versions. */
+  /** An inclusive range. The default is all versions. */
   readonly versions?: readonly [number, number]
-  /** Path of field names; "…[]" is an element that one side lacks; "(connection)" is answered or closed. */
+  /**
+   * A path of field names. "…[]" is an element that one side lacks. "(connection)" means that one side responded and
+   * the other closed the connection.
+   */
   readonly path: string | RegExp
-  /** What exactly is excused, in words for the document. */
+  /** The difference, in Markdown, for the generated page. */
   readonly what: string
   readonly when?: (difference: Difference, request: Value) => boolean
   readonly reason: string
 }
 
-/** What the script leaves out, because no rule could tell it from a mistake, or because Kafka's answer is not certain. */
+/**
+ * A case that the script omits, because no rule could distinguish it from a bug, or because Kafka's response is not
+ * deterministic.
+ */
 export interface NotAsked {
   readonly what: string
   readonly reason: string
 }
 
+/** Formats names as a comma-separated list of Markdown code spans. */
+export const codeList = (names: Iterable<string>): string => [...names].map((name) => `\`${name}\``).join(", ")
+
 export const isEmpty = (value: unknown): boolean => value === null || value === undefined || value === ""
 
-/** The code of the innermost struct around the field that has one. */
+/** Returns Kafka's error code from the innermost struct around the field that has one. */
 export const codeAround = ({ kafkaAround }: Difference): unknown =>
   kafkaAround.findLast((each) => "errorCode" in each)?.errorCode
 
@@ -36,7 +45,7 @@ export const asks = (request: Value, wanted: (struct: Value) => boolean): boolea
     .some((value) => typeof value === "object" && value !== null && !ArrayBuffer.isView(value) && asks(value, wanted))
 }
 
-/** The records of a Produce request, as views of their header. */
+/** Returns the batches of a Produce request, as views for reading their headers. */
 export const sentBatches = (request: Value): ReadonlyArray<DataView> => {
   const topics = request.topicData as ReadonlyArray<{ partitionData: ReadonlyArray<{ records: Uint8Array | null }> }>
   return topics

@@ -1,9 +1,10 @@
 /**
- * One seed's conversation: each request goes to both brokers, their answers are compared, and Kafka's is the truth from
- * which the script goes on.
+ * Runs the requests of one seed. Each request goes to both brokers and the responses are compared. The script continues
+ * from Kafka's response.
  *
- * Requests are written in Kafka's ids and translated for ours. Both sides are asked at the same moment and the next request
- * leaves when both have answered, except where the script holds several requests open on purpose (`begin`).
+ * Requests are written with Kafka's ids and translated for chronik-effect. Both sides get a request at the same time,
+ * and the next one is sent when both have responded, unless the script keeps several requests in flight on purpose
+ * (`begin`).
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
@@ -22,21 +23,21 @@ const MAIN = "main"
 const SETTLE_MS_MAX = 20_000
 
 export interface AskOptions {
-  /** Of this API, instead of any that both serve. */
+  /** A fixed version, instead of a random version that both brokers support. */
   readonly version?: number
   /** Inclusive bounds for the choice of a version. */
   readonly from?: number
   readonly to?: number
-  /** Name of the connection. */
+  /** The name of the connection. */
   readonly on?: string
   readonly clientId?: string | null
 }
 
 export interface Asked<Res> {
-  /** Kafka's answer; undefined when it closed the connection. */
+  /** Kafka's response, or undefined if it closed the connection. */
   readonly answer: Res | undefined
   readonly version: number
-  /** Whether ours was the same, reasons aside. */
+  /** Whether chronik-effect's response was the same, without even a known difference. */
   readonly same: boolean
 }
 
@@ -52,9 +53,9 @@ export class Run {
   readonly ours: Side
   readonly findings: Findings
   readonly symbols = new Symbols()
-  /** A moment of the script that both sides share; record times are counted from it. */
+  /** A start time that both sides share. Record timestamps are relative to it. */
   readonly startedMs = Date.now()
-  /** Versions that both brokers serve, by key. */
+  /** The versions that both brokers support, by API key. */
   readonly offered = new Map<number, Offered>()
   step = 0
   #correlationId = 0
@@ -74,12 +75,12 @@ export class Run {
       oursPorts: this.ours.doors,
       kafkaHost: this.kafka.host,
       oursHost: this.ours.host,
-      // Both clocks are this machine's or near it; the script's own times lie elsewhere.
+      // Both brokers' clocks are close to this host's. The timestamps that the script generates are far from it.
       startedMs: this.startedMs - 60_000
     }
   }
 
-  /** Seeds with an even number are played with transaction.version 1: clients are offered the first generation of transactions. */
+  /** Whether this seed uses transactions v2 (KIP-890). Even seeds run with transaction.version 1. */
   get raisesEpochs(): boolean {
     return this.seed % 2 === 1
   }
@@ -88,7 +89,7 @@ export class Run {
     return this.offered.has(api.key)
   }
 
-  /** Learns what both serve. Throws when one of them cannot be asked. */
+  /** Finds the APIs and versions that both brokers support. Throws if a broker does not respond. */
   async learn(): Promise<void> {
     const value = { clientSoftwareName: "oracle", clientSoftwareVersion: "1" }
     const [kafka, ours] = await Promise.all(
@@ -108,7 +109,8 @@ export class Run {
   versionOf(api: Api, options: AskOptions = {}): number {
     if (options.version !== undefined) return options.version
     const offered = this.offered.get(api.key)
-    if (offered === undefined) throw new Error(`${api.name} is not served by both: the script must not ask it`)
+    if (offered === undefined)
+      throw new Error(`${api.name} is not supported by both brokers, so the script must not call it`)
     const first = Math.max(offered.min, options.from ?? 0)
     return this.random.between(first, Math.max(first, Math.min(offered.max, options.to ?? offered.max)))
   }
@@ -117,7 +119,7 @@ export class Run {
     return (await this.begin(api, value, options)).finish()
   }
 
-  /** Sends; the answers are taken and compared by `finish`. */
+  /** Sends a request. `finish` waits for the responses and compares them. */
   async begin<Req, Res>(
     api: Api<Req, Res>,
     value: Partially<Req>,
@@ -140,7 +142,7 @@ export class Run {
     return { finish }
   }
 
-  /** Frames of any bytes, each on a fresh connection: both answer, or both close it. */
+  /** Sends arbitrary bytes on a new connection. Both brokers must respond, or both must close the connection. */
   async askRaw(api: Api, version: number, frame: Uint8Array, what: string): Promise<void> {
     const step = ++this.step
     const on = `raw ${step}`
@@ -152,7 +154,7 @@ export class Run {
     this.findings.compared(this.seed, step, api, version, { what, frame }, differences)
   }
 
-  /** A request of which no answer comes. */
+  /** Sends a request that gets no response. */
   async tell<Req>(api: Api<Req, unknown>, value: Partially<Req>, options: AskOptions = {}): Promise<void> {
     const version = this.versionOf(api, options)
     const request = pruned(api.request, version, value as Value)
@@ -163,7 +165,10 @@ export class Run {
     for (const [at, wire] of wires.entries()) wire.send(frames[at]!)
   }
 
-  /** Asks each side by itself until its answer is as wanted: brokers apply some changes after they have answered. */
+  /**
+   * Polls each side until its response satisfies `wanted`, because brokers apply some changes after they have
+   * responded.
+   */
   async settle<Req, Res>(
     what: string,
     api: Api<Req, Res>,
@@ -186,7 +191,7 @@ export class Run {
     return settled.every((each) => each)
   }
 
-  /** A question to one side, not compared; its answer is in that side's own ids. */
+  /** Sends a request to one side, without a comparison. The response has that side's own ids. */
   async askSide<Req, Res>(
     side: Side,
     api: Api<Req, Res>,
@@ -228,7 +233,8 @@ export class Run {
     if (theirs !== undefined && mine !== undefined) {
       if (theirs.correlationId !== correlationId || mine.correlationId !== correlationId) {
         throw new Error(
-          `seed ${this.seed} step ${step}: the answers are to ${theirs.correlationId}, ${mine.correlationId}`
+          `seed ${this.seed} step ${step}: unexpected correlation ids ${theirs.correlationId}, ` +
+            `${mine.correlationId}`
         )
       }
       differences = compare(this.sides, api.name, api.response, version, theirs.value, mine.value)

@@ -1,6 +1,6 @@
 /**
- * One seed: what both brokers serve is learnt, every API is asked once in every version, then moves are chosen by weight
- * until enough requests have been made.
+ * The script for one seed. It finds the shared APIs, calls each once in every version, and then picks steps by weight
+ * until it has sent enough requests.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
@@ -18,7 +18,7 @@ import { World } from "./World.ts"
 
 export interface Play {
   readonly seed: number
-  /** Part of every name. */
+  /** A tag that is included in every resource name. */
   readonly tag: string
   readonly requests: number
   readonly only: string | undefined
@@ -28,16 +28,24 @@ export interface Play {
   readonly say: (text: string) => void
 }
 
-/** Kafka makes its topics of offsets when somebody asks for a coordinator, and loads them after that. */
+/**
+ * Waits for the coordinators. Kafka creates its internal topics on the first FindCoordinator request, and loads them
+ * afterward.
+ */
 const warm = async (run: Run): Promise<void> => {
   const asked = { key: "warm", keyType: 0, coordinatorKeys: ["warm"] }
   const found = (answer: { readonly errorCode: number }) => answer.errorCode === 0
-  await run.settle("a coordinator is there", FindCoordinatorApi, asked, found, 3)
+  await run.settle("a group coordinator is available", FindCoordinatorApi, asked, found, 3)
   const anew = { transactionalId: null, transactionTimeoutMs: 1000 }
-  await run.settle("producer ids are there", InitProducerIdApi, anew, (answer) => answer.errorCode === 0)
-  await run.settle("a coordinator of transactions is there", FindCoordinatorApi, { ...asked, keyType: 1 }, found, 3)
+  await run.settle("producer ids are available", InitProducerIdApi, anew, (answer) => answer.errorCode === 0)
+  await run.settle("a transaction coordinator is available", FindCoordinatorApi, { ...asked, keyType: 1 }, found, 3)
   const teller = { ...anew, transactionalId: "warm" }
-  await run.settle("its transactions are loaded", InitProducerIdApi, teller, (answer) => answer.errorCode === 0)
+  await run.settle(
+    "the transaction coordinator is loaded",
+    InitProducerIdApi,
+    teller,
+    (answer) => answer.errorCode === 0
+  )
   await run.settle("every coordinator is loaded", ListGroupsApi, {}, (answer) => answer.errorCode === 0, 4)
 }
 
@@ -66,7 +74,7 @@ const chosen = (random: Prng, among: ReadonlyArray<Move>): Move => {
     at -= each.weight
     if (at < 0) return each
   }
-  throw new Error("a move has a weight that is no whole number")
+  throw new Error("the weight of a step is not an integer")
 }
 
 export const playSeed = async (play: Play): Promise<void> => {
@@ -81,7 +89,7 @@ export const playSeed = async (play: Play): Promise<void> => {
     ({ apis }) =>
       apis.every((api) => run.serves(api)) && (play.only === undefined || apis.some(({ name }) => name === play.only))
   )
-  if (among.length === 0) throw new Error(`no move asks ${play.only}`)
+  if (among.length === 0) throw new Error(`no step calls ${play.only}`)
   const [before, startedMs] = [findings.requests, performance.now()]
   if (play.only === undefined) await sweep(world)
   while (findings.requests - before < play.requests) await chosen(random, among).make(world)

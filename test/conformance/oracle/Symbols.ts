@@ -1,9 +1,9 @@
 /**
- * Which id of Kafka is which id of ours.
+ * Maps the ids that Kafka generates to the ids that chronik-effect generates.
  *
- * Both brokers make ids of their own (topics, members, producers, fetch sessions). The first time that two of them stand at
- * the same place of two answers they become a pair; from then on each must come with the other. An id that is used again
- * where Kafka makes another one, or the other way round, is a difference.
+ * Each broker generates its own ids for topics, members, producers and fetch sessions. Two ids become a pair when they
+ * first appear at the same position in two responses. From then on, they must always appear together. If one broker
+ * reuses an id where the other generates a new one, that is a difference.
  */
 export type Kind = "uuid" | "member" | "producer" | "session" | "cluster" | "path"
 
@@ -11,7 +11,7 @@ export class Symbols {
   readonly #ours = new Map<string, unknown>()
   readonly #kafka = new Map<string, unknown>()
 
-  /** Whether the two may be the same thing; when neither has been seen they become a pair, unless told to only look. */
+  /** Returns whether the two ids can correspond. If both are new, they become a pair, unless `look` is set. */
   matches(kind: Kind, kafka: unknown, ours: unknown, look = false): boolean {
     const kafkaKey = `${kind} ${kafka}`
     const oursKey = `${kind} ${ours}`
@@ -23,7 +23,7 @@ export class Symbols {
     return true
   }
 
-  /** Our id for Kafka's; an id that neither broker has made means the same to both. */
+  /** Translates Kafka's id to chronik-effect's. An id that neither broker generated is the same for both. */
   toOurs<A>(kind: Kind, kafka: A): A {
     return (this.#ours.get(`${kind} ${kafka}`) as A | undefined) ?? kafka
   }

@@ -1,5 +1,5 @@
 /**
- * A request in Kafka's ids becomes the same request in ours.
+ * Translates the ids in a request from Kafka's to chronik-effect's.
  */
 import { type Fields, type FieldType, includes, type Message } from "@chronik-effect/core/protocol/Descriptor.ts"
 import { translateBatch } from "./Batches.ts"

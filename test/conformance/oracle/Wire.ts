@@ -1,8 +1,8 @@
 /**
- * Connections to one broker that carry whatever bytes they are given, and give back whatever bytes come.
+ * Raw connections to a broker, which send and receive arbitrary bytes.
  *
- * An answer is a frame without its length, `"closed"` when the broker ended the connection instead, or `"silent"` when it
- * did neither within the deadline; the connection is of no use after that.
+ * A response is a frame without its length prefix, `"closed"` if the broker closed the connection instead, or
+ * `"silent"` if it did neither before the deadline. After a timeout, the connection is unusable.
  */
 import { once } from "node:events"
 import { connect, type Socket } from "node:net"
@@ -25,7 +25,7 @@ export class Wire {
       this.#waiting.shift()?.(bytes.slice(start, end))
     })
     socket.on("data", (chunk: Buffer) => assembler.push(chunk))
-    // What follows an error is a close.
+    // A close event follows every error.
     socket.on("error", () => {})
     socket.on("close", () => {
       this.isClosed = true
@@ -41,7 +41,7 @@ export class Wire {
     return wire
   }
 
-  /** Sends a frame and takes the next answer. */
+  /** Sends a frame and waits for the next response. */
   ask(frame: Uint8Array): Promise<Answer> {
     if (this.isClosed) return Promise.resolve("closed")
     const answer = new Promise<Answer>((resolve) => {
@@ -58,7 +58,7 @@ export class Wire {
     return answer
   }
 
-  /** Sends what gets no answer. */
+  /** Sends a frame that gets no response. */
   send(frame: Uint8Array): void {
     if (!this.isClosed) this.#socket.write(frame)
   }
@@ -70,22 +70,24 @@ export class Wire {
 
 export interface Door {
   readonly port: number
-  /** `name`: the connection's. */
+  /** Authenticates a new connection. `name` is the connection's name. */
   readonly enter: (name: string, wire: Wire) => Promise<void>
 }
 
 /**
- * One broker, or a cluster: named connections, made on first use and again after the broker has closed one. They go to the first
- * node, unless their name ends with another one's number: "main@2", or with one for Kafka and one for ours: "main@2/3". They come
- * from this machine's usual address, unless their name begins with another one of it: "127.0.0.2 main".
+ * One broker or cluster, with named connections that are opened on first use and reopened after the broker closes them.
+ *
+ * A connection goes to the first node, unless its name ends with a node id ("main@2"), or with one id for Kafka and one
+ * for chronik-effect ("main@2/3"). It uses the default source address, unless its name starts with another loopback
+ * address ("127.0.0.2 main").
  */
 export class Side {
   readonly name: string
   readonly host: string
-  /** One a node. */
+  /** One port per node. */
   readonly ports: ReadonlyArray<number>
   readonly #wires = new Map<string, Promise<Wire>>()
-  /** Where all connections go instead, and what each does first. */
+  /** If set, all connections go to this listener and authenticate first. */
   door: Door | undefined
 
   constructor(name: string, host: string, ports: ReadonlyArray<number>) {
@@ -103,7 +105,7 @@ export class Side {
     return made
   }
 
-  /** All that an answer may send a client to. */
+  /** All ports that a response may advertise. */
   get doors(): ReadonlyArray<number> {
     return this.door === undefined ? this.ports : [...this.ports, this.door.port]
   }

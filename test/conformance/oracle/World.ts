@@ -1,6 +1,6 @@
 /**
- * What the script knows of the brokers: topics with their batches, topics that are gone, producers. It is told by Kafka's
- * answers, so that wrong arguments can be chosen to be just wrong.
+ * The script's model of the brokers' state: topics with their batches, deleted topics, and producers. It is built from
+ * Kafka's responses, so that the script can choose arguments that are just out of range.
  */
 
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -33,13 +33,13 @@ export interface Topic {
   readonly partitions: Array<Partition>
 }
 
-/** A topic as a request names it: perhaps wrongly. */
+/** A topic's name and id as a request gives them. They may be invalid. */
 export interface NamedTopic {
   readonly name: string
   readonly id: string
 }
 
-/** A producer id and where it stands in each partition. */
+/** A producer id with its next sequence number in each partition. */
 export interface Producer {
   readonly id: number
   readonly epoch: number
@@ -56,7 +56,7 @@ export class World {
   readonly random: Prng
   readonly prefix: string
   topics: Array<Topic> = []
-  /** Without records, for configs that would take records away. */
+  /** Topics that get no records, for testing configs that would delete records. */
   readonly kept: Array<Topic> = []
   gone: Array<NamedTopic> = []
   readonly producers: Array<Producer> = []
@@ -73,14 +73,14 @@ export class World {
     return `${this.prefix}${what}-${++this.#names}`
   }
 
-  /** A topic that is there, made when there is none. */
+  /** Returns an existing topic, or creates one if none matches. */
   async topic(wanted: (topic: Topic) => boolean = () => true): Promise<Topic> {
     const found = this.topics.filter(wanted)
     if (found.length > 0) return this.random.pick(found)
     return this.createTopic(1 + this.random.below(3), {})
   }
 
-  /** Created on both sides and ready for records. Data is never old enough to go by itself. */
+  /** Creates a topic on both sides and waits until it accepts records. Its records never expire. */
   async createTopic(partitions: number, configs: Readonly<Record<string, string>>): Promise<Topic> {
     if (this.topics.length >= TOPICS_MAX) await this.deleteTopic(this.random.pick(this.topics))
     const name = this.freshName("t")
@@ -104,7 +104,7 @@ export class World {
     return this.adopt(name, partitions, all)
   }
 
-  /** A topic that is about to be on both sides: waits for it and learns its id. */
+  /** Waits for a topic that is being created on both sides, and records its id. */
   async adopt(name: string, partitions: number, configs: Readonly<Record<string, string>> = {}): Promise<Topic> {
     const shown = await this.untilShown(name, partitions)
     const { answer } = await this.run.ask(
@@ -122,7 +122,7 @@ export class World {
     return topic
   }
 
-  /** Kafka shows a topic before it has made its logs. */
+  /** Waits for the partition logs. Kafka shows a topic in its metadata before it has created them. */
   async untilShown(name: string, partitions: number): Promise<boolean> {
     const indexes = Array.from({ length: partitions }, (_, partitionIndex) => ({ partitionIndex, timestamp: -1 }))
     return this.run.settle(
@@ -152,7 +152,7 @@ export class World {
 
   async untilGone(topic: NamedTopic): Promise<void> {
     await this.run.settle(
-      `${topic.name} is gone`,
+      `${topic.name} is deleted`,
       MetadataApi,
       { topics: [{ name: topic.name }], allowAutoTopicCreation: false },
       (answer) => answer.topics[0]?.errorCode === 3,
@@ -162,8 +162,8 @@ export class World {
   }
 
   /**
-   * What the controller has decided before is in force everywhere: Kafka's broker publishes one image after the other, and
-   * shows the next one only when the last one has reached its logs.
+   * Waits until all earlier controller decisions are effective everywhere. A Kafka broker publishes metadata images in
+   * order, and shows an image only after the previous one has been applied to its logs.
    */
   async barrier(): Promise<void> {
     const { run } = this
@@ -178,7 +178,7 @@ export class World {
     const alter = { resources: [{ resourceType: 2, resourceName: name, configs }] }
     await this.#each((side) => run.askSide(side, IncrementalAlterConfigsApi, 0, alter, "settle"))
     await run.settle(
-      "the barrier is shown",
+      "the barrier is visible",
       DescribeConfigsApi,
       { resources: [{ resourceType: 2, resourceName: name, configurationKeys: ["retention.ms"] }] },
       (answer) => answer.results[0]?.configs[0]?.value === value,
@@ -190,7 +190,10 @@ export class World {
     await Promise.all([work(this.run.kafka), work(this.run.ours)])
   }
 
-  /** A topic as a client may name it: mostly right, else unknown, gone, invalid, or with the id of another. */
+  /**
+   * Returns a topic for a request: usually a valid one, otherwise one that is unknown, deleted, invalid, or has another
+   * topic's id.
+   */
   async named(): Promise<NamedTopic & { readonly topic: Topic | undefined }> {
     const { random } = this
     const topic = await this.topic()
@@ -207,14 +210,14 @@ export class World {
     }
   }
 
-  /** An index of the topic's partitions, now and then just wrong. */
+  /** Returns a partition index of the topic, which is sometimes out of range. */
   partitionIndex(topic: Topic | undefined): number {
     const count = topic?.partitions.length ?? 1
     if (this.random.chance(0.06)) return this.random.pick([-1, count, 1000, 2_147_483_647])
     return this.random.below(count)
   }
 
-  /** An offset on an edge of the partition or of one of its batches. */
+  /** Returns an offset at a boundary of the partition or of one of its batches. */
   offset(topic: Topic | undefined, index: number): number {
     const { random } = this
     const partition = topic?.partitions[index]

@@ -1,6 +1,6 @@
 /**
- * What the oracle's judgement is worth: it sees a difference, takes ids for each other once and for all, and its document is
- * what its table says. The run against Apache Kafka is a command, `npm run oracle`.
+ * Tests the differential test itself: it detects differences, pairs ids permanently, and its generated page matches its
+ * rules. The comparison with Apache Kafka is a separate command, `npm run oracle`.
  */
 import { readFileSync } from "node:fs"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
@@ -35,7 +35,7 @@ const sides = (): Sides => ({
 const places = (found: ReadonlyArray<{ readonly place: string }>) => found.map(({ place }) => place)
 
 describe("the comparison", () => {
-  it("pairs ids at their first meeting and finds one that is used again", () => {
+  it("pairs ids when they first appear, and detects a reused id", () => {
     const both = sides()
     const answer = (producerId: number) => ({ errorCode: 0, producerId, producerEpoch: 0 })
     const ask = (kafka: number, ours: number) =>
@@ -43,13 +43,13 @@ describe("the comparison", () => {
     expect(ask(1000, 7)).toEqual([])
     expect(ask(1001, 8)).toEqual([])
     expect(ask(1000, 7)).toEqual([])
-    // Kafka hands out a new one, ours an old one; and the other way round.
+    // Kafka returns a new id and chronik-effect an old one, and then the reverse.
     expect(ask(1002, 7)).toEqual(["producerId"])
     expect(ask(1001, 9)).toEqual(["producerId"])
     expect(ask(-1, 9)).toEqual(["producerId"])
   })
 
-  it("compares what a client said of itself in a member id, and pairs the rest", () => {
+  it("compares the client's prefix of a member id, and pairs the generated suffix", () => {
     const answer = (memberId: string) => ({ generationId: 1, leader: "", memberId, members: [] })
     const ask = (kafka: string, ours: string) =>
       places(compare(sides(), "JoinGroup", JoinGroupResponse, 3, answer(kafka), answer(ours)))
@@ -58,7 +58,7 @@ describe("the comparison", () => {
     expect(ask(`a-${one}`, `b-${other}`)).toEqual(["memberId"])
   })
 
-  it("takes lists that come from hash maps as sets, also when an element comes twice", () => {
+  it("ignores the order of lists that come from hash maps, but counts duplicates", () => {
     const group = (groupId: string) => ({ groupId, protocolType: "consumer" })
     const ask = (kafka: ReadonlyArray<string>, ours: ReadonlyArray<string>) =>
       places(
@@ -69,7 +69,7 @@ describe("the comparison", () => {
     expect(ask(["a"], ["b"])).toEqual(['groups["a"]', 'groups["b"]'])
   })
 
-  it("wants each broker to name its own address", () => {
+  it("requires each broker to advertise its own address", () => {
     const answer = (host: string, port: number) => ({
       brokers: [{ nodeId: 1, host, port, rack: null }],
       clusterId: "c",
@@ -102,7 +102,7 @@ describe("the comparison", () => {
 })
 
 describe("requests", () => {
-  it("name topics and producers by our ids, with a CRC that is right when it was", () => {
+  it("are translated to chronik-effect's ids, and a valid CRC stays valid", () => {
     const symbols = new Symbols()
     symbols.matches("producer", 1000, 7)
     const batch = buildBatch([{ key: null, value: Buffer.from("v"), timestamp: 5 }], {
@@ -120,7 +120,7 @@ describe("requests", () => {
 })
 
 describe("round trips", () => {
-  it("count an answer that comes back, and keep one that does not", () => {
+  it("count a response that is re-encoded identically, and keep one that is not", () => {
     const trips = new RoundTrips()
     const value = { throttleTimeMs: 0, errorCode: 0, groups: [{ groupId: "g", protocolType: "consumer" }] }
     const raw = Buffer.concat(encodeResponseFrame(ListGroupsApi, 1, 5, value)).subarray(4)
@@ -137,7 +137,7 @@ describe("round trips", () => {
 })
 
 describe("the table of differences", () => {
-  it("lets nothing through that no rule names", () => {
+  it("reports a difference that no rule allows", () => {
     const findings = new Findings()
     const difference = { path: "groups[]", place: 'groups["a"]', kafka: {}, ours: undefined, kafkaAround: [] }
     expect(findings.compared(1, 1, ListGroupsApi, 1, {}, [difference])).toBe(false)
@@ -145,11 +145,11 @@ describe("the table of differences", () => {
     expect(findings.compared(1, 2, ListGroupsApi, 1, {}, [])).toBe(true)
   })
 
-  it("gives each rule its reason", () => {
+  it("has a description and a reason for each rule", () => {
     for (const rule of rules) expect([rule.what.length > 10, rule.reason.length > 20]).toEqual([true, true])
   })
 
-  it("is what docs/internals/kafka-differences.md says: otherwise run `npm run oracle -- --write-docs`", () => {
+  it("matches docs/internals/kafka-differences.md (to update it, run `npm run oracle -- --write-docs`)", () => {
     expect(readFileSync(DOCUMENT_PATH, "utf8")).toBe(renderDocument())
   })
 })

@@ -1,6 +1,6 @@
 /**
- * The oracle's script is certain: two fresh brokers of ours answer all of it alike, down to the last field, so that a
- * difference from Apache Kafka is one of the brokers and not one of the moment.
+ * Checks that the script of the differential test is deterministic. Two new chronik-effect brokers must return
+ * identical responses, so a difference from Apache Kafka is never caused by timing.
  */
 import { expect, test } from "vitest"
 import { startOurs } from "./Brokers.ts"
@@ -10,7 +10,7 @@ import { playSeed } from "./Script.ts"
 
 const REQUESTS = 800
 
-test("two brokers of ours do not differ", { timeout: 120_000 }, async () => {
+test("two chronik-effect brokers return the same responses", { timeout: 120_000 }, async () => {
   const [one, other] = await Promise.all([startOurs(1), startOurs(1)])
   const findings = new Findings()
   try {

@@ -1,6 +1,6 @@
 /**
- * The broker that a suite runs against: the command line in a process of its own on a fresh directory, `cluster dev` with several
- * nodes, or one that runs already.
+ * Provides the broker for a suite: a CLI process on a new directory, `cluster dev` with several nodes, or a broker that
+ * is already running.
  */
 import { rmSync } from "node:fs"
 import { join } from "node:path"
@@ -14,7 +14,7 @@ const argumentsOf = (wishes: BrokerWishes): ReadonlyArray<string> => [
   ...Object.entries(wishes.config ?? {}).flatMap(([name, value]) => ["--set", `${name}=${value}`])
 ]
 
-/** Brokers that run now: they go with this process, however it ends. */
+/** The running brokers. They are killed when this process exits. */
 const live = new Set<BrokerProcess>()
 process.on("exit", () => {
   for (const broker of live) {
@@ -23,7 +23,7 @@ process.on("exit", () => {
   }
 })
 
-/** A fresh broker for each use, or a fresh cluster where `nodes` or the suite ask for one. */
+/** Starts a new broker for each use, or a new cluster if `nodes` or the suite requires one. */
 export const ownBrokers =
   (nodes: number): Context["withBroker"] =>
   (wishes, use) => {
@@ -74,7 +74,7 @@ const withNode: Context["withBroker"] = async (wishes, use) => {
   }
 }
 
-/** Always the broker of `--bootstrap`, which nobody here stops. Its configs are its owner's. */
+/** Always uses the broker given by `--bootstrap`, and never stops or reconfigures it. */
 export const foreignBroker =
   (bootstrap: string): Context["withBroker"] =>
   (_wishes, use) =>

@@ -1,11 +1,14 @@
 /**
- * Cases that a program in another language runs: it tells a line a case, `ok NAME`, `not ok NAME: reason` or
- * `skip NAME: reason`, and after a tab the seconds that it took.
+ * Reads the results of test cases that an external program runs. The program prints one line per case: `ok NAME`, `not
+ * ok NAME: reason` or `skip NAME: reason`, followed by a tab and the duration in seconds.
  */
 import { account, type Finished } from "./Programs.ts"
 import type { Case, Cases, Context, Outcome } from "./Suite.ts"
 
-/** What such a program is told: of its cases only those whose name contains a line of CASES, if there is one. */
+/**
+ * Returns the program's environment. If CASES is not empty, the program runs only the cases whose name contains one of
+ * its lines.
+ */
 export const toldCases = (context: Context): Readonly<Record<string, string>> => ({ CASES: context.only.join("\n") })
 
 const LINE = /^(ok|not ok|skip) ([^:\t]+)(?:: (.*?))?\t([\d.]+)$/
@@ -18,11 +21,13 @@ const parse = (line: string): Case | undefined => {
   return { name: name!, outcome: OUTCOMES[word!]!, reason: reason ?? "", seconds: Number(seconds) }
 }
 
-/** Adds what the program told; one that ended badly, or told of no case, is a failed case of its own. */
+/**
+ * Adds the cases that the program reported. If it failed or reported none, adds a failed case for the program itself.
+ */
 export const addTold = (cases: Cases, finished: Finished): void => {
   const told = finished.stdout.split("\n").flatMap((line) => parse(line) ?? [])
   for (const one of told) cases.push(one)
   if (finished.code === 0 && !finished.timedOut && told.length > 0) return
-  const reason = told.length === 0 ? `told of no case; ${account(finished)}` : account(finished)
+  const reason = told.length === 0 ? `reported no cases; ${account(finished)}` : account(finished)
   cases.push({ name: "the whole program", outcome: "failed", reason, seconds: 0 })
 }

@@ -1,5 +1,5 @@
 /**
- * The client tests that are in `npm test` already (kafkajs, @platformatic/kafka, kcat), with brokers of the command line.
+ * Runs the client tests from `npm test` (kafkajs, @platformatic/kafka, kcat) against brokers started with the CLI.
  */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -66,7 +66,7 @@ const suite = (
 export const npmSuites: ReadonlyArray<Suite> = [
   suite("kafkajs", "kafkajs 2.2.4, as in npm test", ["test/clients/kafkajs"]),
   suite("platformatic", "@platformatic/kafka 2.12.1, as in npm test", ["test/clients/platformatic"]),
-  suite("kcat", "kcat on the machine's librdkafka, as in npm test", ["test/clients/kcat"], () =>
+  suite("kcat", "kcat with the system's librdkafka, as in npm test", ["test/clients/kcat"], () =>
     installed("kcat", "-V") ? undefined : "kcat is not installed (Debian package kcat)."
   )
 ]

@@ -1,5 +1,5 @@
 /**
- * Running other people's programs: each with a deadline, its output kept, its process group ended with it.
+ * Runs external programs. Each has a timeout, its output is captured, and its process group is killed with it.
  */
 import { type ChildProcess, type SpawnOptions, spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
@@ -10,16 +10,16 @@ export interface RunOptions {
   readonly cwd?: string
   readonly env?: Readonly<Record<string, string>>
   readonly input?: string
-  /** Default one minute. */
+  /** The default is one minute. */
   readonly timeoutMs?: number
-  /** What the program is called in messages, when its arguments say too much. */
+  /** The program's name in messages, if its command line is too long. */
   readonly label?: string
-  /** Ends the program with SIGTERM as soon as its output holds this; for tools that never end by themselves. */
+  /** Stops the program with SIGTERM as soon as its output matches. For tools that never exit on their own. */
   readonly until?: RegExp
 }
 
 export interface Finished {
-  /** Null when a signal ended it. */
+  /** The exit code, or null if a signal killed the program. */
   readonly code: number | null
   readonly stdout: string
   readonly stderr: string
@@ -27,14 +27,14 @@ export interface Finished {
   readonly command: string
 }
 
-/** Groups of programs that run now. They go with this process, however it ends. */
+/** The running process groups. They are killed when this process exits. */
 const live = new Set<number>()
 process.on("exit", () => {
   for (const pid of live) endGroup(pid, "SIGKILL")
 })
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130))
 
-/** Signals a program and all that it started. */
+/** Signals a program and all processes that it started. */
 const endGroup = (pid: number, signal: NodeJS.Signals): void => {
   try {
     process.kill(-pid, signal)
@@ -43,7 +43,7 @@ const endGroup = (pid: number, signal: NodeJS.Signals): void => {
   }
 }
 
-/** A program in a group of its own. */
+/** Starts a program in its own process group. */
 const launch = (command: string, args: ReadonlyArray<string>, options: SpawnOptions = {}): ChildProcess => {
   const child = spawn(command, args, { ...options, detached: true })
   const { pid } = child
@@ -56,11 +56,11 @@ const launch = (command: string, args: ReadonlyArray<string>, options: SpawnOpti
 
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024
 
-/** A program that the machine has. */
+/** Returns whether a program is installed. */
 export const installed = (command: string, ...args: ReadonlyArray<string>): boolean =>
   spawnSync(command, args, { stdio: "ignore" }).error === undefined
 
-/** A folder of the cache, made when it is missing. */
+/** Returns the path of a cache folder, and creates the folder if necessary. */
 export const folder = (...parts: ReadonlyArray<string>): string => {
   const path = join(...parts)
   mkdirSync(path, { recursive: true })
@@ -90,7 +90,7 @@ export const run = async (
   }
   child.stdout?.on("data", collect("stdout"))
   child.stderr?.on("data", collect("stderr"))
-  child.stdin?.on("error", () => {}) // A program may end before it has read all of its input; its exit code tells.
+  child.stdin?.on("error", () => {}) // A program may exit before it has read all its input. Its exit code shows whether it failed.
   child.stdin?.end(options.input ?? "")
   const timer = setTimeout(() => {
     timedOut = true
@@ -105,13 +105,15 @@ export const run = async (
 }
 
 export interface Running {
-  /** Resolves with everything written so far as soon as it matches; rejects when the program ends before or time is up. */
+  /**
+   * Resolves with the output so far as soon as it matches. Rejects if the program exits first or the timeout expires.
+   */
   readonly says: (expected: RegExp, timeoutMs?: number) => Promise<string>
-  /** Ends it with a signal and resolves with everything it wrote. */
+  /** Stops the program with a signal, and resolves with all its output. */
   readonly end: (signal?: NodeJS.Signals) => Promise<string>
 }
 
-/** Starts a program that goes on until it is ended. */
+/** Starts a program that runs until it is stopped. */
 export const background = (command: string, args: ReadonlyArray<string>): Running => {
   const child = launch(command, args)
   let output = ""
@@ -141,9 +143,9 @@ export const background = (command: string, args: ReadonlyArray<string>): Runnin
           )
         const looker = () => {
           if (expected.test(output)) settle(() => resolve(output))
-          else if (child.exitCode !== null || child.signalCode !== null) failed("ended without saying")
+          else if (child.exitCode !== null || child.signalCode !== null) failed("exited without printing")
         }
-        const timer = setTimeout(() => failed("did not say in time"), timeoutMs)
+        const timer = setTimeout(() => failed("timed out without printing"), timeoutMs)
         lookers.add(looker)
         looker()
       }),
@@ -157,15 +159,15 @@ export const background = (command: string, args: ReadonlyArray<string>): Runnin
 
 const tail = (text: string): string => text.trim().split("\n").slice(-12).join("\n")
 
-/** What went wrong, with the last lines that the program wrote. */
+/** Describes how a program failed, with the last lines of its output. */
 export const account = (finished: Finished): string => {
-  const how = finished.timedOut ? "did not end in time" : `ended with ${finished.code}`
+  const how = finished.timedOut ? "timed out" : `exited with code ${finished.code}`
   const written = `${finished.stdout}\n${finished.stderr}`
   const complaint = written.split("\n").find((line) => /error|exception|fail/i.test(line)) ?? ""
   return `\`${finished.command.slice(0, 200)}\` ${how}: ${complaint.trim()}\n${tail(finished.stdout)}\n${tail(finished.stderr)}`.trim()
 }
 
-/** Runs a program that must end with 0, and gives its standard output. */
+/** Runs a program that must exit with code 0, and returns its standard output. */
 export const must = async (command: string, args: ReadonlyArray<string>, options: RunOptions = {}): Promise<string> => {
   const finished = await run(command, args, options)
   if (finished.timedOut || finished.code !== 0) throw new Error(account(finished))

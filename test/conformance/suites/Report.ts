@@ -1,12 +1,12 @@
 /**
- * The table at the end: a line a suite, then what failed and what was skipped, each with its reason.
+ * Renders the final table: one line per suite, then the failed and skipped cases with their reasons.
  */
 import type { Case, Outcome } from "./Suite.ts"
 
 export interface Report {
   readonly suite: string
   readonly cases: ReadonlyArray<Case>
-  /** What the machine lacks for the suite; empty when it ran. */
+  /** The missing prerequisite of the suite. Empty if the suite ran. */
   readonly missing: string
   readonly seconds: number
 }
@@ -16,7 +16,7 @@ const count = (report: Report, outcome: Outcome): number =>
 
 const firstLine = (text: string): string => text.split("\n")[0] ?? ""
 
-/** Columns as wide as their widest cell; the first is text, the others are figures. */
+/** Formats a table. Each column is as wide as its widest cell. The first column is text, and the others are numbers. */
 const table = (rows: ReadonlyArray<ReadonlyArray<string>>): string => {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)))
   const line = (row: ReadonlyArray<string>) =>

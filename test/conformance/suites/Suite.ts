@@ -1,63 +1,63 @@
 /**
- * What a conformance suite is, and what it reports: somebody else's client, tool or test suite against a broker of ours.
+ * The interface of a conformance suite, which runs a third-party client, tool or test suite against chronik-effect.
  *
- * A suite says first what the machine lacks for it (`prepare` gives the reason, which is printed) and then runs its cases. It
- * downloads and builds into the cache directory only, never into the repository.
+ * A suite first checks its prerequisites in `prepare`, and then runs its cases. It downloads and builds only in the
+ * cache directory, never in the repository.
  */
 export type Outcome = "passed" | "failed" | "skipped"
 
 export interface Case {
   readonly name: string
   readonly outcome: Outcome
-  /** Why it failed or was skipped. Empty when it passed. */
+  /** Why the case failed or was skipped. Empty if it passed. */
   readonly reason: string
   readonly seconds: number
 }
 
 export interface BrokerAddress {
-  /** `host:port`, several with commas between them, as clients take it. */
+  /** A comma-separated list of `host:port`. */
   readonly bootstrap: string
   readonly nodes: number
-  /** Where its files are; undefined for a broker that was not started here. */
+  /** The data directory. Undefined for an external broker. */
   readonly dataDir: string | undefined
-  /** Ends the broker and starts it again on the same data; undefined as above. */
+  /** Restarts the broker on the same data. Undefined for an external broker. */
   readonly restart: (() => Promise<void>) | undefined
 }
 
 export interface BrokerWishes {
   /** Kafka's `num.partitions`: partitions of a topic that a client's Metadata request creates. Default 1. */
   readonly partitions?: number
-  /** At least so many nodes. Default 1. */
+  /** The minimum number of nodes. Default 1. */
   readonly nodes?: number
-  /** Broker configs by Kafka's names. */
+  /** Broker configs, by their Kafka names. */
   readonly config?: Readonly<Record<string, string>>
 }
 
 export interface Context {
-  /** Where tools, downloads and builds live. */
+  /** The directory for tools, downloads and builds. */
   readonly cache: string
-  /** Runs `use` against a fresh broker, or the one of `--bootstrap`, and ends it afterwards. */
+  /** Runs `use` against a new broker, which is stopped afterward, or against the broker given by `--bootstrap`. */
   readonly withBroker: <A>(wishes: BrokerWishes, use: (broker: BrokerAddress) => Promise<A>) => Promise<A>
   /** How many processes of a suite may run at once. */
   readonly jobs: number
-  /** Only cases whose name contains one of these; empty is all. */
+  /** Runs only the cases whose name contains one of these strings. If empty, all cases run. */
   readonly only: ReadonlyArray<string>
   readonly say: (line: string) => void
 }
 
 export interface Suite {
   readonly name: string
-  /** One line: whose client or tool this is. */
+  /** A one-line description of the client or tool. */
   readonly about: string
-  /** Fetches and builds what is missing. Resolves with the reason for which the suite cannot run here, if there is one. */
+  /** Downloads and builds the prerequisites. If the suite cannot run on this host, resolves with the reason. */
   readonly prepare: (context: Context) => Promise<string | undefined>
   readonly run: (context: Context) => Promise<ReadonlyArray<Case>>
 }
 
-/** A reason that ends a case without a verdict: what the client or the machine cannot do. */
+/** Skips a case that the client or the host does not support. */
 export class Skip extends Error {}
 
-/** Collects cases one after another: each is a function that throws when something is not as it must be. */
+/** Runs cases in sequence and collects their results. A case is a function that throws if it fails. */
 export class Cases {
   readonly all: Array<Case> = []
   readonly #context: Context

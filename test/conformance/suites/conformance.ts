@@ -1,11 +1,12 @@
 /**
- * `npm run conformance`: other people's clients, tools and test suites against a broker of ours, one suite after another.
+ * `npm run conformance`: runs third-party clients, tools and test suites against chronik-effect, one suite at a time.
  *
  * ```
- * npm run conformance -- [--only SUITE[,SUITE]] [--case PART[,PART]] [--nodes N | --bootstrap HOST:PORT] [--jobs N] [--list]
+ * npm run conformance -- [--only SUITE[,SUITE]] [--case PART[,PART]] [--nodes N | --bootstrap HOST:PORT]
+ *                        [--jobs N] [--list]
  * ```
- * A suite that needs what the machine lacks is skipped with a message. Tools, downloads and builds live in the directory of
- * CHRONIK_CONFORMANCE (default ~/.cache/chronik-conformance). The exit code is 1 when something that must pass does not.
+ * A suite with a missing prerequisite is skipped with a message. Tools, downloads and builds are kept in the directory
+ * CHRONIK_CONFORMANCE (default ~/.cache/chronik-conformance). The exit code is 1 if a required case fails.
  */
 import { homedir } from "node:os"
 import { join } from "node:path"
@@ -31,11 +32,13 @@ const options = () => {
   })
   const only = list(values.only)
   const unknown = only.filter((name) => !SUITES.some((suite) => suite.name === name))
-  if (unknown.length > 0) throw new Error(`There is no suite ${unknown.join(", ")}: --list shows them.`)
+  if (unknown.length > 0) throw new Error(`Unknown suite: ${unknown.join(", ")}. Run with --list to see the suites.`)
   const jobs = Number(values.jobs)
-  if (!Number.isInteger(jobs) || jobs < 1) throw new Error(`--jobs takes a number of processes, not ${values.jobs}.`)
+  if (!Number.isInteger(jobs) || jobs < 1)
+    throw new Error(`--jobs must be a positive integer, but is "${values.jobs}".`)
   const nodes = Number(values.nodes)
-  if (!Number.isInteger(nodes) || nodes < 1 || nodes > 9) throw new Error(`--nodes takes 1 to 9, not ${values.nodes}.`)
+  if (!Number.isInteger(nodes) || nodes < 1 || nodes > 9)
+    throw new Error(`--nodes must be an integer from 1 to 9, but is "${values.nodes}".`)
   return { ...values, jobs, nodes, suites: SUITES.filter((suite) => only.length === 0 || only.includes(suite.name)) }
 }
 
@@ -57,16 +60,18 @@ const runSuite = async (suite: Suite, context: Context): Promise<Report> => {
   try {
     missing = await suite.prepare(context)
   } catch (error) {
-    return broken(error, "while it was prepared")
+    return broken(error, "during preparation")
   }
   if (missing !== undefined) {
     context.say(`  skipped: ${missing}`)
     return report([], missing)
   }
   const ran = (cases: ReadonlyArray<Case>): Report =>
-    // A suite that ran nothing has shown nothing; with --case it may be meant.
-    cases.length === 0 && context.only.length === 0 ? broken(new Error("no case ran"), "at its end") : report(cases)
-  return suite.run(context).then(ran, (error: unknown) => broken(error, "outside of its cases"))
+    // A suite that ran no cases fails, unless --case filtered them out.
+    cases.length === 0 && context.only.length === 0
+      ? broken(new Error("no case ran"), "after the suite")
+      : report(cases)
+  return suite.run(context).then(ran, (error: unknown) => broken(error, "outside a case"))
 }
 
 const main = async (): Promise<number> => {

@@ -1,5 +1,5 @@
 /**
- * Administration: records deleted, directories and producers looked at, elections, reassignments, ACLs, quotas.
+ * Steps for administration: DeleteRecords, log directories, producer state, elections, reassignments, ACLs and quotas.
  */
 
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"

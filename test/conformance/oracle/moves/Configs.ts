@@ -1,5 +1,6 @@
 /**
- * Configs of topics, brokers and groups: described, replaced, changed one by one, right and wrong.
+ * Steps that describe, replace and incrementally alter the configs of topics, brokers and groups, with valid and
+ * invalid values.
  */
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
@@ -16,7 +17,7 @@ const LOGGER = 8
 const CLIENT_METRICS = 16
 const GROUP = 32
 
-/** The topic of these carries no records: whatever is set takes nothing away from the other moves. */
+/** These settings go to a topic without records, so they cannot delete data that other steps need. */
 const TOPIC_SETTINGS: ReadonlyArray<Setting> = [
   ["retention.ms", "1000000000"],
   ["retention.ms", "-2"],
@@ -116,7 +117,7 @@ const emptyTopic = async (world: World): Promise<string> => {
   const known = empties.get(world)
   if (known !== undefined) return known
   const topic = await world.createTopic(1, {})
-  // Not among those that get records; deleted at the end like them.
+  // This topic gets no records, but is deleted at the end like the others.
   world.topics = world.topics.filter((each) => each !== topic)
   world.kept.push(topic)
   empties.set(world, topic.name)
@@ -157,13 +158,13 @@ const replace = async (world: World): Promise<void> => {
     return { name, value }
   })
   const one = { resourceType, resourceName, configs }
-  // Kafka does not let go of its own min.insync.replicas there: it refuses what ours would do.
+  // Kafka rejects the removal of its cluster-wide min.insync.replicas, and chronik-effect would apply it.
   const forAllBrokers = resourceType === BROKER && resourceName === ""
   await run.ask(AlterConfigsApi, { resources: [one], validateOnly: forAllBrokers || random.chance(0.3) })
   await look(world, one)
 }
 
-/** Whatever came of it: it is in force everywhere, and shown. */
+/** Waits until any change is effective everywhere, and then describes the resource. */
 const look = async (
   world: World,
   { resourceType, resourceName }: { readonly resourceType: number; readonly resourceName: string }

@@ -1,9 +1,10 @@
 /**
- * Groups of the new consumer protocol (KIP-848): members join, take over, give back, leave, and say wrong things.
+ * Steps for groups with the new consumer protocol (KIP-848): members join, acquire and revoke partitions, leave, and
+ * send invalid requests.
  *
- * Both brokers assign inside the heartbeat that changes something, so every answer is certain, except which regular
- * expression matches what: that is looked up behind the answer, and waited for. Members make their own ids (version 1), so
- * that an assignor that sorts by them sees the same on both sides.
+ * Both brokers compute the assignment during the heartbeat that changes the group, so every response is deterministic.
+ * The exception is a regular expression, which is resolved in the background, so the script waits for it. Members
+ * generate their own ids (version 1), so that an assignor that sorts by id sees the same order on both sides.
  */
 
 import { uuidFromBytes } from "@chronik-effect/core/base/Uuid.ts"
@@ -94,13 +95,13 @@ class Scene {
     this.take(member, await this.beat(this.joining(member)))
   }
 
-  /** What the member holds now, told to the broker. */
+  /** Reports the member's owned partitions to the broker. */
   async report(member: Member): Promise<void> {
     const { id: memberId, epoch: memberEpoch, owned: topicPartitions, instanceId } = member
     this.take(member, await this.beat({ groupId: this.groupId, memberId, memberEpoch, instanceId, topicPartitions }, 0))
   }
 
-  /** Each reports until nothing moves any more: two rounds give back and take over. */
+  /** Sends heartbeats until the assignment is stable. Revoking and reassigning a partition takes two rounds. */
   async converge(): Promise<void> {
     for (let round = 0; round < 3; round++) {
       for (const member of this.members) if (!this.apart) await this.report(member)
@@ -112,7 +113,10 @@ class Scene {
     await this.beat({ groupId: this.groupId, memberId: member.id, memberEpoch, instanceId: member.instanceId })
   }
 
-  /** With more than one left behind by the owner of the partition, either may get it. */
+  /**
+   * Picks a member that can leave deterministically. If the partition's owner left two or more members behind, any of
+   * them could get it.
+   */
   leaver(): Member | undefined {
     const { random } = this.world
     if (this.members.length < 2) return undefined
@@ -120,13 +124,13 @@ class Scene {
     return this.members.find(({ owned }) => owned.length === 0)
   }
 
-  /** Those without the partition first: nobody takes it over. */
+  /** Members without the partition leave first, so that it is never reassigned. */
   async end(): Promise<void> {
     for (const member of this.members.toSorted((a, b) => a.owned.length - b.owned.length)) await this.leave(member)
   }
 }
 
-/** Wrong in one thing; none of them changes the group. */
+/** Sends a heartbeat with one invalid field. None of these heartbeats changes the group. */
 const wrongBeat = async (scene: Scene): Promise<void> => {
   const { random } = scene.world
   const member = random.pick(scene.members)
@@ -224,7 +228,7 @@ const wrongDelete = async (scene: Scene): Promise<void> => {
   await run.ask(OffsetDeleteApi, { groupId: scene.groupId, topics })
 }
 
-/** A classic member whose protocol is not that of consumers has no place in such a group. */
+/** A classic member with a protocol type other than "consumer" cannot join such a group. */
 const classicJoin = async (scene: Scene): Promise<void> => {
   await scene.world.run.ask(
     JoinGroupApi,
@@ -258,7 +262,7 @@ const poke = async (scene: Scene): Promise<void> => {
   }
 }
 
-/** A static member goes for a while and comes back under a new id. */
+/** A static member leaves temporarily and rejoins with a new member id. */
 const comeBack = async (scene: Scene): Promise<void> => {
   const member = scene.members.find(({ instanceId }) => instanceId !== null)
   if (member === undefined) return
@@ -269,7 +273,7 @@ const comeBack = async (scene: Scene): Promise<void> => {
   scene.take(back, await scene.beat(scene.joining(back)))
 }
 
-/** The topic of these groups: with one partition it is certain who gets what, whatever an assignor prefers. */
+/** The topic of these groups. It has one partition, so the assignment is the same with any assignor. */
 const single = new WeakMap<World, Topic>()
 
 export const singleTopic = async (world: World): Promise<Topic> => {
@@ -305,7 +309,7 @@ const live = async (world: World): Promise<void> => {
   await run.ask(DeleteGroupsApi, { groupsNames: [scene.groupId] })
 }
 
-/** When an expression is looked up is each broker's business, and so are the epochs: only what comes of it is compared. */
+/** Each broker decides when it resolves a regular expression, so the epochs can differ. Only the result is compared. */
 const byExpression = async (world: World): Promise<void> => {
   const { run } = world
   const topic = await world.topic()
@@ -343,6 +347,6 @@ const byExpression = async (world: World): Promise<void> => {
 const apis = [ConsumerGroupHeartbeatApi, ConsumerGroupDescribeApi, DeleteGroupsApi]
 
 export const consumerGroupMoves: ReadonlyArray<Move> = [
-  move("a consumer group lives", apis, 4, live),
+  move("consumer group lifecycle", apis, 4, live),
   move("a subscription by regular expression", apis, 1, byExpression)
 ]

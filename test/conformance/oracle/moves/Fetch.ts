@@ -1,5 +1,5 @@
 /**
- * Records come out: offsets on all edges, sizes, epochs, sessions, and reads that wait.
+ * Steps that read records: boundary offsets, size limits, epochs, fetch sessions and delayed fetches.
  */
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -16,7 +16,7 @@ interface Place {
   readonly index: number
 }
 
-/** Different partitions; now and then the same one twice. */
+/** Picks a few partitions to read. */
 const places = async (world: World): Promise<ReadonlyArray<Place>> => {
   const { random } = world
   const found: Array<Place> = []
@@ -28,7 +28,7 @@ const places = async (world: World): Promise<ReadonlyArray<Place>> => {
   return found
 }
 
-/** One entry a topic, with what is asked of each of its partitions. */
+/** Groups the partitions by topic, with the request entry for each partition. */
 const byTopic = <A>(chosen: ReadonlyArray<Place>, ask: (place: Place) => A) =>
   [...Map.groupBy(chosen, ({ name }) => name).values()].map((same) => ({
     name: same[0]!.name,
@@ -62,7 +62,7 @@ const read = async (world: World): Promise<void> => {
   })
 }
 
-/** Parked until its time is over, or until somebody produces what it waits for. */
+/** Sends a fetch that waits for records until its timeout. */
 const wait = async (world: World): Promise<void> => {
   const topic = await world.topic()
   const { endOffset } = topic.partitions[0]!
@@ -147,7 +147,7 @@ const epochs = async (world: World): Promise<void> => {
 
 export const fetchMoves: ReadonlyArray<Move> = [
   move("fetch", [FetchApi], 30, read),
-  move("fetch that waits", [FetchApi], 1, wait),
+  move("delayed fetch", [FetchApi], 1, wait),
   move("fetch session", [FetchApi], 8, session),
   move("list offsets", [ListOffsetsApi], 24, list),
   move("offset for leader epoch", [OffsetForLeaderEpochApi], 10, epochs)

@@ -1,8 +1,9 @@
 /**
- * One classic group and its members, whose joins and syncs are interleaved so that what each of them is answered is certain.
+ * A classic group whose members' joins and syncs are interleaved so that every response is deterministic.
  *
- * A join that has to wait is followed by a look at the group until it is seen to wait; the joins that end the wait may then
- * arrive in any order. Each member has a connection of its own, because a waiting request holds up what is behind it.
+ * After a join that has to wait, the script polls the group until it shows the waiting member. The joins that complete
+ * the rebalance can then arrive in any order. Each member has its own connection, because a waiting request blocks the
+ * requests behind it.
  */
 
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
@@ -23,7 +24,7 @@ export interface Member {
   protocols: ReadonlyArray<{ readonly name: string; readonly metadata: Uint8Array }>
 }
 
-/** Long enough to outlive a scene, whatever else the machine does. */
+/** Longer than any scenario, even on a busy host. */
 const SESSION_MS = 120_000
 const REBALANCE_MS = 60_000
 const MEMBER_ID_REQUIRED = 79
@@ -45,12 +46,10 @@ export class GroupScene {
   generation = -1
   leader = ""
   protocol: string | null = null
-  /** The brokers have come apart: nothing that follows would say anything new. */
+  /** Whether the brokers have diverged, so that further comparisons would show nothing new. */
   apart = false
   #made = 0
-  /**
-   * The same for all: in a tie of votes Kafka takes what its hash map happens to hold first.
-   */
+  /** The protocol preference, which all members share because Kafka breaks a tied vote by hash map order. */
   readonly #preference: ReadonlyArray<string>
 
   constructor(world: World, topic: Topic) {
@@ -90,7 +89,7 @@ export class GroupScene {
     }
   }
 
-  /** Newcomers and all who are there go through a rebalance; `during` is called while it waits. */
+  /** Runs a rebalance with the new and the existing members. `during` is called while the rebalance is waiting. */
   async join(newcomers: ReadonlyArray<Member>, during: () => Promise<void>): Promise<void> {
     const there = [...this.members]
     const open: Array<{ readonly member: Member; readonly finish: () => Promise<JoinAsked> }> = []
@@ -98,7 +97,7 @@ export class GroupScene {
       if (this.apart || !(await this.knock(member))) return
       const begun = await this.begin(member)
       this.members.push(member)
-      // The first member of an empty group waits for nobody: the next one finds it there.
+      // The first member of an empty group joins at once, so it is an existing member for the next one.
       if (this.members.length === 1) {
         this.take(member, await begun.finish())
         there.push(member)
@@ -111,7 +110,7 @@ export class GroupScene {
     await this.finishJoins(there, open, during)
   }
 
-  /** All who are there join again after one has left. */
+  /** Rejoins all remaining members after one has left. */
   async rejoin(): Promise<void> {
     await this.finishJoins([...this.members], [], async () => {})
   }
@@ -126,7 +125,7 @@ export class GroupScene {
     for (const { member, finish } of open) this.take(member, await finish())
   }
 
-  /** From version 4 on a dynamic member is first told its id. Whether it may join. */
+  /** Gets a member id first, as dynamic members do from version 4. Returns whether the member can join. */
   private async knock(member: Member): Promise<boolean> {
     const { random, run } = this.world
     if (member.instanceId !== null || random.chance(0.3)) return true
@@ -141,7 +140,7 @@ export class GroupScene {
     return true
   }
 
-  /** A dynamic member without an id gets in at once only before version 4. */
+  /** A dynamic member without an id joins directly only before version 4. */
   private begin(member: Member) {
     const bounds = member.instanceId !== null ? { from: 5 } : member.id === "" ? { to: 3 } : {}
     const options = { on: member.on, clientId: member.clientId, ...bounds }
@@ -168,7 +167,7 @@ export class GroupScene {
     this.apart ||= !settled
   }
 
-  /** Everybody syncs; the leader's assignment may leave some out. */
+  /** Syncs all members. The leader's assignment may omit some of them. */
   async sync(): Promise<void> {
     const { random, run } = this.world
     const leader = this.members.find(({ id }) => id === this.leader)
@@ -198,7 +197,7 @@ export class GroupScene {
 
   async leave(member: Member): Promise<void> {
     this.members = this.members.filter((each) => each !== member)
-    // A static member is named by its instance, with or without its id.
+    // A static member is identified by its instance id, with or without its member id.
     const memberId = member.instanceId !== null && this.world.random.chance(0.5) ? "" : member.id
     const { same } = await this.world.run.ask(
       LeaveGroupApi,
@@ -209,8 +208,8 @@ export class GroupScene {
   }
 
   /**
-   * Who may leave so that it is certain who leads after that: with more than one left behind by the leader, Kafka takes
-   * whom its hash map happens to hold first.
+   * Returns the members that can leave without making the next leader uncertain. If the leader leaves two or more
+   * members behind, Kafka picks its successor by hash map order.
    */
   leavers(): ReadonlyArray<Member> {
     return this.members.length > 2 ? this.members.filter(({ id }) => id !== this.leader) : this.members

@@ -1,5 +1,6 @@
 /**
- * Classic groups: joins, syncs, leaves and returns in chosen orders, and in each state requests that are right, wrong and late.
+ * Steps for classic groups: members join, sync, leave and rejoin in chosen orders, and send valid, invalid and stale
+ * requests in each state.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
@@ -17,7 +18,7 @@ import { type Move, move } from "../Move.ts"
 import type { World } from "../World.ts"
 import { GroupScene, type Member } from "./GroupScene.ts"
 
-/** Who asks, as a request says it: mostly right, else one thing of it wrong. */
+/** Returns the member identity for a request: usually valid, otherwise with one invalid field. */
 const identity = (scene: GroupScene, rightShare: number) => {
   const { random } = scene.world
   const member: Member | undefined = scene.members.length === 0 ? undefined : random.pick(scene.members)
@@ -50,7 +51,7 @@ const heartbeat = async (scene: GroupScene): Promise<void> => {
   await scene.world.run.ask(HeartbeatApi, asked, fromFor(asked, 3))
 }
 
-/** Only what is refused: a right one may have to wait for the leader's. */
+/** Sends only syncs that are rejected, because a valid sync may have to wait for the leader's. */
 const wrongSync = async (scene: GroupScene): Promise<void> => {
   const { random, run } = scene.world
   const asked = identity(scene, 0)
@@ -86,7 +87,7 @@ const wrongLeave = async (scene: GroupScene): Promise<void> => {
   )
 }
 
-/** Each is refused at once. */
+/** Sends a join that is rejected at once. */
 const wrongJoin = async (scene: GroupScene): Promise<void> => {
   const { random, run } = scene.world
   const base = { ...scene.requestOf(scene.newcomer()), memberId: "", groupInstanceId: null }
@@ -131,7 +132,10 @@ interface Committer {
   readonly groupInstanceId?: string | null
 }
 
-/** `known`: the group is there. A refused commit to one that is not makes an empty group in Kafka, and none in ours. */
+/**
+ * `known` is whether the group exists. A rejected commit to an unknown group creates an empty group in Kafka, but not
+ * in chronik-effect.
+ */
 const commitAs = async (world: World, groupId: string, committer: Committer, known: boolean): Promise<void> => {
   const { random, run } = world
   const long = known ? ["x".repeat(4096), "x".repeat(4097), "ä".repeat(2100)] : []
@@ -156,7 +160,7 @@ const commitAs = async (world: World, groupId: string, committer: Committer, kno
   )
 }
 
-/** Nothing in it is wrong: the group is there afterwards. */
+/** Sends a valid commit, so that the group exists afterward. */
 const commitFirst = async (world: World, groupId: string): Promise<void> => {
   const topic = await world.topic()
   const partitions = [{ partitionIndex: 0, committedOffset: world.random.below(9), committedMetadata: "first" }]
@@ -212,7 +216,7 @@ const deleteOffsets = async (world: World, groupId: string): Promise<void> => {
 
 const wrongDelete = async (scene: GroupScene): Promise<void> => {
   const { random, run } = scene.world
-  // A group without members would go.
+  // A group without members would be deleted.
   if (scene.members.length === 0) return
   const groupsNames = random.pick([[scene.groupId], [scene.groupId, "unknown-group"], ["unknown-group"], [""]])
   await run.ask(DeleteGroupsApi, { groupsNames })
@@ -248,7 +252,7 @@ const poke = async (scene: GroupScene): Promise<void> => {
   for (let left = random.below(4); left > 0 && !scene.apart; left--) await random.pick(pokes)()
 }
 
-/** A static member comes back under its instance id and gets a new member id; the old one is fenced. */
+/** A static member rejoins with its instance id and gets a new member id. The old id is fenced. */
 const comeBack = async (scene: GroupScene): Promise<void> => {
   const { random, run } = scene.world
   const member = scene.members.find(({ instanceId }) => instanceId !== null)
@@ -281,7 +285,7 @@ const live = async (world: World): Promise<void> => {
   await scene.join([scene.newcomer()], async () => {})
   for (let left = random.between(1, 5); left > 0 && !scene.apart; left--) {
     await poke(scene)
-    // Ours keeps nothing of a group that never got as far as this.
+    // chronik-effect stores nothing about a group that never completes a sync.
     if (scene.generation === 1 || random.chance(0.9)) await scene.sync()
     await poke(scene)
     if (random.chance(0.3)) await comeBack(scene)
@@ -303,7 +307,7 @@ const live = async (world: World): Promise<void> => {
   if (!scene.apart) await afterwards(world, scene.groupId)
 }
 
-/** The group is empty: its offsets are there until somebody deletes them. */
+/** Tests an empty group, whose offsets remain until they are deleted. */
 const afterwards = async (world: World, groupId: string): Promise<void> => {
   const { random, run } = world
   await fetchOffsets(world, groupId)
@@ -314,7 +318,7 @@ const afterwards = async (world: World, groupId: string): Promise<void> => {
   await describe(world, groupId)
 }
 
-/** Offsets of a group that never has a member. */
+/** Tests the offsets of a group that never has a member. */
 const simple = async (world: World): Promise<void> => {
   const { random } = world
   const groupId = world.freshName("simple")
@@ -340,7 +344,7 @@ const classic = [JoinGroupApi, SyncGroupApi, HeartbeatApi, LeaveGroupApi, Descri
 const offsets = [OffsetCommitApi, OffsetFetchApi, OffsetDeleteApi, DeleteGroupsApi]
 
 export const groupMoves: ReadonlyArray<Move> = [
-  move("a classic group lives", [...classic, ...offsets], 5, live),
+  move("classic group lifecycle", [...classic, ...offsets], 5, live),
   move("offsets of a simple group", [...offsets, ListGroupsApi, DescribeGroupsApi], 5, simple),
   move("find coordinator", [FindCoordinatorApi], 5, findCoordinator),
   move("fetch offsets by id", [OffsetFetchApi], 2, fetchById),

@@ -1,5 +1,6 @@
 /**
- * What is no request: APIs and versions that do not exist, bodies that do not parse. Kafka ends the connection.
+ * Steps that send malformed requests: unknown APIs and versions, and bodies that cannot be parsed. Kafka closes the
+ * connection.
  */
 import { makeApi } from "@chronik-effect/core/protocol/Api.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
@@ -25,7 +26,7 @@ const header = (key: number, version: number, body: Uint8Array = new Uint8Array(
   return Buffer.concat([head, body])
 }
 
-/** Keys that no broker has, and those of controllers. */
+/** Sends an API key that does not exist or that only controllers support. */
 const unknownKey = async (world: World): Promise<void> => {
   const key = world.random.pick([4, 5, 6, 7, 52, 56, 58, 63, 95, 200, 999, -1, 32_767])
   await world.run.askRaw(nothing(key), 0, header(key, world.random.below(3)), `API key ${key}`)
@@ -39,10 +40,10 @@ const unknownVersion = async (world: World): Promise<void> => {
   await run.askRaw(api, version, header(key, version), `version ${version}`)
 }
 
-/** Answered in version 0, with the range that is served. */
+/** The broker responds in version 0, with the supported range. */
 const unknownApiVersions = async (world: World): Promise<void> => {
   const version = world.random.pick([6, 7, 99, 32_767])
-  // Newer versions have a header with tags, whatever their body.
+  // Newer versions have tagged fields in the header, regardless of the body.
   const frame = header(ApiVersionsApi.key, version, new Uint8Array(1))
   await world.run.askRaw(ApiVersionsApi, version, frame, `version ${version}`)
 }
@@ -57,7 +58,7 @@ const frameOf = (world: World) => {
   return { api, version, frame: Buffer.concat(encodeRequestFrame(api, version, 7, "oracle", value as object)) }
 }
 
-/** A request that ends before its last field does. */
+/** Sends a request that ends before its last field. */
 const cut = async (world: World): Promise<void> => {
   const { api, version, frame } = frameOf(world)
   const headBytes = 4 + 8 + 2 + "oracle".length + (api.requestHeaderVersion(version) === 2 ? 1 : 0)
@@ -67,30 +68,30 @@ const cut = async (world: World): Promise<void> => {
   await world.run.askRaw(api, version, short, `${short.length} of ${frame.length} bytes`)
 }
 
-/** Bytes behind the last field are nobody's. */
+/** Sends extra bytes after the last field, which brokers ignore. */
 const long = async (world: World): Promise<void> => {
   const { api, version, frame } = frameOf(world)
   if (WAITS.has(api.name)) return
   const more = Buffer.concat([frame, world.random.bytes(world.random.between(1, 9))])
   more.writeInt32BE(more.length - 4, 0)
-  await world.run.askRaw(api, version, more, "bytes behind the end")
+  await world.run.askRaw(api, version, more, "trailing bytes")
 }
 
-/** These leave something behind, or wait. */
+/** APIs that leave state behind or wait. */
 const WAITS: ReadonlySet<string> = new Set(["JoinGroup", "OffsetCommit", "ConsumerGroupHeartbeat", "Metadata"])
 
-/** A frame length that none can have. */
+/** Sends an invalid frame length. */
 const length = async (world: World): Promise<void> => {
   const frame = Buffer.alloc(8)
   frame.writeInt32BE(world.random.pick([-1, -2_147_483_648, 2_147_483_647, 200_000_000, 0]), 0)
-  await world.run.askRaw(ApiVersionsApi, 0, frame, "an impossible length")
+  await world.run.askRaw(ApiVersionsApi, 0, frame, "an invalid length")
 }
 
 export const malformedMoves: ReadonlyArray<Move> = [
   move("an unknown API", [ApiVersionsApi], 2, unknownKey),
   move("an unknown version", [ApiVersionsApi], 2, unknownVersion),
   move("an unknown version of ApiVersions", [ApiVersionsApi], 1, unknownApiVersions),
-  move("a request that is cut", [ApiVersionsApi], 3, cut),
-  move("a request with more behind it", [ApiVersionsApi], 2, long),
-  move("a length that cannot be", [ApiVersionsApi], 1, length)
+  move("a truncated request", [ApiVersionsApi], 3, cut),
+  move("a request with trailing bytes", [ApiVersionsApi], 2, long),
+  move("an invalid frame length", [ApiVersionsApi], 1, length)
 ]

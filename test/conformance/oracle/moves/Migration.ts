@@ -1,9 +1,9 @@
 /**
- * One group with members of both protocols: a classic group is upgraded by its first member of the consumer protocol, lives
- * mixed, and is downgraded when that one leaves, or becomes a group of the consumer protocol alone.
+ * Steps for a group with members of both protocols. The first consumer-protocol member upgrades a classic group, which
+ * then runs mixed. The group is downgraded when that member leaves, or ends up with only consumer-protocol members.
  *
- * In a mixed group everything is answered at once, so the script may ask in any order. There is one partition and at most two
- * members of each kind, so that it is certain who gets it.
+ * A mixed group responds to every request at once, so the script can send them in any order. There is one partition and
+ * at most two members of each kind, so the assignment is deterministic.
  */
 import { uuidFromBytes } from "@chronik-effect/core/base/Uuid.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
@@ -50,7 +50,10 @@ class MixedGroup {
   readonly groupId: string
   readonly classics: Array<Classic> = []
   readonly moderns: Array<Modern> = []
-  /** The brokers have come apart, or a member is told to begin anew: nothing that follows would be certain. */
+  /**
+   * Whether the brokers have diverged or a member has to rejoin from scratch. Later responses would not be
+   * deterministic.
+   */
   apart = false
   #made = 0
 
@@ -60,7 +63,10 @@ class MixedGroup {
     this.groupId = world.freshName("mixed")
   }
 
-  /** A static member comes in without an id in every version that knows it, any other before version 4 only. */
+  /**
+   * A static member joins without a member id in every version that supports static members. A dynamic member does so
+   * only before version 4.
+   */
   async joinClassic(member: Classic): Promise<void> {
     const { run } = this.world
     const bounds = member.instanceId !== null ? { from: 5 } : member.id === "" ? { to: 3 } : {}
@@ -93,7 +99,9 @@ class MixedGroup {
     if (!this.apart) this.classics.push(member)
   }
 
-  /** What a leader would send; in a mixed group the broker assigns and nobody reads it. */
+  /**
+   * Sends a sync with an assignment, as a leader would. In a mixed group, the broker assigns partitions and ignores it.
+   */
   async sync(member: Classic): Promise<void> {
     const writer = new Writer()
     writer.int16(0)
@@ -214,7 +222,7 @@ class MixedGroup {
   }
 }
 
-/** Anything that a mixed group may be asked. */
+/** Sends a random request to a mixed group. */
 const something = async (group: MixedGroup): Promise<void> => {
   const { random } = group.world
   const classic = group.classics.length === 0 ? undefined : random.pick(group.classics)
@@ -245,7 +253,7 @@ const some = async (group: MixedGroup, least: number): Promise<void> => {
   for (let left = group.world.random.between(least, least + 5); left > 0 && !group.apart; left--) await something(group)
 }
 
-/** All of them do what they are told, until nothing moves any more. */
+/** Lets all members follow the coordinator until the assignment is stable. */
 const converge = async (group: MixedGroup): Promise<void> => {
   for (let round = 0; round < 3; round++) {
     for (const member of group.classics) {
@@ -270,7 +278,7 @@ const live = async (world: World): Promise<void> => {
   if (random.chance(0.7)) await converge(group)
   if (group.apart) return
   if (random.chance(0.5)) {
-    // Only classic members are left: the group is theirs again.
+    // Only classic members remain, so the group is downgraded.
     for (const member of [...group.moderns]) await group.leaveModern(member)
     const [first] = group.classics
     await group.look()

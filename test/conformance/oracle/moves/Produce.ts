@@ -1,5 +1,6 @@
 /**
- * Records go in: good batches, batches that break one rule each, and the numbers of idempotent producers.
+ * Steps that produce records: valid batches, batches that each break one rule, and sequence numbers of idempotent
+ * producers.
  */
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -13,7 +14,7 @@ import type { Partition, Producer, Topic, World } from "../World.ts"
 const DAY_MS = 86_400_000
 const HOUR_MS = 3_600_000
 
-/** A past that no broker takes for the present, different for each record. */
+/** Returns a random timestamp that is too old to be mistaken for the current time. */
 const timeOf = (world: World): number => world.run.startedMs - 2 * DAY_MS + world.random.below(DAY_MS)
 
 const recordsOf = (world: World, count: number): ReadonlyArray<RecordInput> =>
@@ -53,7 +54,7 @@ const store = (partition: Partition, baseOffset: number, { count, records, times
   partition.endOffset = baseOffset + count
 }
 
-/** Sends and keeps what Kafka kept. A topic whose logs may have become different is not used again. */
+/** Produces batches and records those that Kafka stored. A topic whose logs may have diverged is not used again. */
 const send = async (world: World, sent: ReadonlyArray<Sent>, acks = -1, from = 3): Promise<number> => {
   const { answer, same } = await world.run.ask(ProduceApi, requestOf(world, sent, acks), { from })
   for (const each of sent) {
@@ -78,7 +79,7 @@ const plain = async (world: World): Promise<void> => {
   const sent = [good(world, topic, world.partitionIndex(topic))]
   const other = await world.topic()
   if (other !== topic && world.random.chance(0.2)) sent.push(good(world, other, world.partitionIndex(other)))
-  // zstd before version 7 is refused: now and then on purpose.
+  // Sometimes uses a version before 7 on purpose, in which zstd is rejected.
   await send(world, sent, world.random.pick([-1, -1, 1]), world.random.chance(0.9) ? 7 : 3)
 }
 
@@ -94,8 +95,8 @@ type Breakage = (batch: Uint8Array) => Uint8Array
 const { BATCH_LENGTH_AT, MAGIC_AT, CRC_AT, ATTRIBUTES_AT, LAST_OFFSET_DELTA_AT, RECORDS_COUNT_AT } = RecordBatch
 
 /**
- * Each breaks one rule of a batch. No records at all (null) are not among them: Kafka 4.3.1 never answers that, and ours
- * says INVALID_RECORD.
+ * Each function breaks one rule of the batch format. Null records are not included: Kafka 4.3.1 never responds to them,
+ * and chronik-effect returns INVALID_RECORD.
  */
 const breakages: ReadonlyArray<Breakage> = [
   () => new Uint8Array(0),
@@ -142,7 +143,7 @@ const breakages: ReadonlyArray<Breakage> = [
 
 const broken = async (world: World): Promise<void> => {
   const topic = await world.topic()
-  // That of a wrong partition too would be two mistakes, of which each broker finds another one first.
+  // The partition is valid. Otherwise the request would have two errors, which the brokers check in a different order.
   const index = world.random.below(topic.partitions.length)
   const records = recordsOf(world, world.random.pick([1, 2, 3]))
   const batch = buildBatch(records)
@@ -151,12 +152,12 @@ const broken = async (world: World): Promise<void> => {
   await send(world, [{ topic, index, records: made, count: records.length, times }])
 }
 
-/** In a partition that does not exist, under an id that does not exist, or with acks that do not exist. */
+/** Produces to an unknown partition or topic id, or with invalid acks. */
 const misdirected = async (world: World): Promise<void> => {
   const { random, run } = world
   const named = await world.named()
   const batch = buildBatch(recordsOf(world, 1))
-  // A right place would take the records, and this move does not keep count of them.
+  // A valid partition would store the records, and this step does not track them.
   const index = named.topic === undefined ? 0 : random.pick([-1, named.topic.partitions.length, 2_147_483_647])
   const acks = random.pick([-1, 1, 2, -2, 100])
   const topicData = [{ name: named.name, topicId: named.id, partitionData: [{ index, records: batch }] }]
@@ -195,7 +196,7 @@ const CONFIGS: ReadonlyArray<Readonly<Record<string, string>>> = [
   { "min.insync.replicas": "2" }
 ]
 
-/** A topic with one config that produce must heed, and batches around its limit. */
+/** Creates a topic with one config that affects Produce, and sends batches around its limit. */
 const configured = async (world: World): Promise<void> => {
   const { random } = world
   const configs = random.pick(CONFIGS)
@@ -220,7 +221,7 @@ const configured = async (world: World): Promise<void> => {
   }
 }
 
-/** Batches of exactly, just below and just above a limit of size. */
+/** Sends batches at, just below and just above a size limit. */
 const sized = async (world: World): Promise<void> => {
   const { random } = world
   const limit = random.pick([100, 500, 1_048_588])
@@ -242,13 +243,17 @@ const batchOfSize = (world: World, bytes: number): Uint8Array => {
   return sizeOf(length)
 }
 
-/** acks=0 says nothing: a wrong one ends the connection, a good one is there after a while. */
+/**
+ * Produces with acks=0, which gets no response. An invalid request closes the connection, and valid records appear
+ * after a while.
+ */
 const unanswered = async (world: World): Promise<void> => {
   const { random, run } = world
   const topic = await world.topic(({ configs }) => Object.keys(configs).length === 1)
   const wrong = random.chance(0.3)
   const sent = good(world, topic, wrong ? 1000 : 0)
-  // Asked, not remembered: a broker may have stored what it did not acknowledge in time.
+  // Requests the end offset instead of using the model, because a broker may have stored records that it did not
+  // acknowledge in time.
   const latest = { replicaId: -1, topics: [{ name: topic.name, partitions: [{ partitionIndex: 0, timestamp: -1 }] }] }
   const { answer: before } = await run.ask(ListOffsetsApi, latest, { from: 1 })
   await run.tell(ProduceApi, requestOf(world, [sent], 0), { on: "silent", from: 7 })
@@ -257,7 +262,7 @@ const unanswered = async (world: World): Promise<void> => {
   if (wrong) return
   store(partition, before?.topics[0]?.partitions[0]?.offset ?? partition.endOffset, sent)
   await run.settle(
-    "the records sent with acks=0 are there",
+    "the records sent with acks=0 are stored",
     ListOffsetsApi,
     latest,
     (answer) => answer.topics[0]?.partitions[0]?.offset === partition.endOffset,
@@ -299,7 +304,7 @@ const idempotent = async (world: World): Promise<void> => {
     if (!world.topics.includes(topic)) return
     const code = await send(world, [sent], random.pick([-1, -1, 1]), 7)
     if (code !== 0 || !world.topics.includes(topic)) continue
-    // From here the sequence of this place is that of the new epoch: another producer id goes on.
+    // The partition now tracks the sequence of the new epoch, so the script continues with another producer id.
     if (producerEpoch !== producer.epoch) world.producers.splice(world.producers.indexOf(producer), 1)
     else producer.sequences.set(key, RecordBatch.incrementSequence(baseSequence, sent.count))
   }
@@ -308,11 +313,11 @@ const idempotent = async (world: World): Promise<void> => {
 export const produceMoves: ReadonlyArray<Move> = [
   move("produce", [ProduceApi], 20, plain),
   move("produce a broken batch", [ProduceApi], 16, broken),
-  move("produce to a wrong place", [ProduceApi], 5, misdirected),
-  move("produce at the limits of time", [ProduceApi], 5, times),
-  move("produce under a topic's configs", [ProduceApi], 2, configured),
-  move("produce at the limits of size", [ProduceApi], 1, sized),
-  move("produce without an answer", [ProduceApi, InitProducerIdApi], 3, unanswered),
+  move("produce to an invalid partition", [ProduceApi], 5, misdirected),
+  move("produce at the timestamp limits", [ProduceApi], 5, times),
+  move("produce with topic configs", [ProduceApi], 2, configured),
+  move("produce at the size limits", [ProduceApi], 1, sized),
+  move("produce with acks=0", [ProduceApi, InitProducerIdApi], 3, unanswered),
   move("init producer id", [InitProducerIdApi], 4, initialise),
   move("produce with sequences", [ProduceApi, InitProducerIdApi], 24, idempotent)
 ]

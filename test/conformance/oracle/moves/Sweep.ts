@@ -1,5 +1,5 @@
 /**
- * Every API that both serve, once in every version, with one plausible request.
+ * Sends one plausible request to every shared API in every version.
  */
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"

@@ -1,5 +1,5 @@
 /**
- * Topics come, grow, are looked at and go.
+ * Steps that create, grow, describe and delete topics.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -80,7 +80,7 @@ const create = async (world: World): Promise<void> => {
     const partitions =
       version >= 5 ? numPartitions : asked.assignments.length || (asked.numPartitions < 1 ? 4 : asked.numPartitions)
     const topic = await world.adopt(name, partitions)
-    // Records would be subject to whatever it was configured with.
+    // The topic has arbitrary configs, which would affect records, so it is not kept.
     await world.deleteTopic(topic)
   }
 }
@@ -156,7 +156,7 @@ const grow = async (world: World): Promise<void> => {
 const look = async (world: World): Promise<void> => {
   const { random, run } = world
   const named = await Promise.all(Array.from({ length: random.between(0, 3) }, () => world.named()))
-  // A name that is not there may be made by the question: that has a move of its own.
+  // A Metadata request can auto-create an unknown topic. A separate step tests that.
   const allowAutoTopicCreation = false
   const byId = random.chance(0.3)
   if (random.chance(0.1)) named.push({ name: INTERNAL, id: "kkkkkkkkTTTTTTTTaaaaaQ", topic: undefined })
@@ -173,7 +173,7 @@ const look = async (world: World): Promise<void> => {
   )
 }
 
-/** Without the field that forbids it, and before: only what is there, because a name that is not would be made. */
+/** Old versions cannot disable auto-creation, so this requests only topics that exist. */
 const lookOld = async (world: World): Promise<void> => {
   const topic = await world.topic()
   await world.run.ask(MetadataApi, { topics: world.random.chance(0.2) ? [] : [{ name: topic.name }] }, { to: 3 })
@@ -213,12 +213,12 @@ const cluster = async (world: World): Promise<void> => {
 
 export const topicMoves: ReadonlyArray<Move> = [
   move("create topics", [CreateTopicsApi], 3, create),
-  move("delete topics that are not there", [DeleteTopicsApi], 4, remove),
+  move("delete unknown topics", [DeleteTopicsApi], 4, remove),
   move("delete a topic by id", [DeleteTopicsApi], 1, removeById),
   move("create partitions", [CreatePartitionsApi], 6, grow),
   move("metadata", [MetadataApi], 14, look),
   move("metadata, old versions", [MetadataApi], 4, lookOld),
-  move("metadata that creates", [MetadataApi], 1, makeByLooking),
+  move("metadata with auto-creation", [MetadataApi], 1, makeByLooking),
   move("describe topic partitions", [DescribeTopicPartitionsApi], 6, describe),
   move("describe cluster", [DescribeClusterApi], 4, cluster)
 ]

@@ -1,8 +1,9 @@
 /**
- * Transactions: producers of both generations, in the words of old and new clients, who mostly do things in order and now and then not.
+ * Steps for transactions: v1 and v2 (KIP-890) producers, with old and new request versions, which usually follow the
+ * protocol and sometimes break it.
  *
- * A transaction ends behind its answer: the markers come a moment later. So the script waits on both sides until the coordinator
- * calls it complete, before it asks for anything that depends on that.
+ * A transaction completes after the EndTxn response, when its markers are written. So the script waits until both
+ * coordinators report it as complete before it sends anything that depends on it.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
@@ -29,16 +30,22 @@ const PARTITIONS = 2
 const TIMEOUT = { timeoutMs: 10_000 }
 const CONCURRENT_TRANSACTIONS = 51
 const ENDED = ["Empty", "CompleteCommit", "CompleteAbort"]
-/** The first versions in which a transaction takes up partitions and groups by itself (KIP-890), and in which its end raises the epoch. */
+/**
+ * The first versions for transactions v2 (KIP-890), in which partitions and groups are added implicitly and EndTxn
+ * bumps the epoch.
+ */
 const SECOND = { produce: 12, offsets: 5, end: 5 }
 
 type Generation = 1 | 2
 
-/** Which node to ask, in a cluster, as connections are named: "2", or "2/3" where Kafka's is another one than ours. */
+/**
+ * The nodes to send to in a cluster, written as in connection names: "2", or "2/3" if Kafka and chronik-effect use
+ * different nodes.
+ */
 export interface Nodes {
   readonly transactions: string
   readonly group: string
-  /** Of both partitions. */
+  /** The leader of both partitions. */
   readonly leader: string
 }
 
@@ -57,7 +64,7 @@ export interface Names {
   readonly groupId: string
 }
 
-/** A transactional id with what its producer knows. */
+/** A transactional id and the state of its producer. */
 export class Teller {
   readonly run: Run
   readonly random: Prng
@@ -69,7 +76,7 @@ export class Teller {
   producerId = -1
   producerEpoch = -1
   readonly sequences = [0, 0]
-  /** False after the first different answer: from there on the two may have different logs and states. */
+  /** False after the first differing response, because the brokers' logs and states may differ from then on. */
   isAlike = true
 
   constructor(run: Run, topic: NamedTopic, { transactionalId, groupId }: Names, nodes: Nodes = ONE) {
@@ -99,7 +106,7 @@ export class Teller {
     return { to: Math.min(second - 1, this.run.offered.get(api.key)!.max) }
   }
 
-  /** What a request says of the producer, now and then wrongly. */
+  /** Returns the producer identity for a request, which is sometimes invalid. */
   producer(): { readonly transactionalId: string; readonly producerId: number; readonly producerEpoch: number } {
     const { random } = this
     const { transactionalId, producerId, producerEpoch } = this
@@ -124,7 +131,7 @@ export class Teller {
     this.sequences.fill(0)
   }
 
-  /** Until the coordinator has nothing left to do for it. */
+  /** Waits until the coordinator has completed the transaction. */
   async ended(): Promise<void> {
     if (!this.isAlike) return
     await this.run.settle(
@@ -145,7 +152,7 @@ const initialise = async (teller: Teller, resumes: boolean): Promise<void> => {
   const request = { transactionalId, transactionTimeoutMs: 60_000, ...known }
   const from = resumes ? 3 : 0
   let answer = await teller.ask(InitProducerIdApi, request, { from })
-  // An open transaction is aborted first, and the client comes again.
+  // The coordinator aborts an open transaction first, and the client retries.
   if (answer?.errorCode === CONCURRENT_TRANSACTIONS) {
     await teller.ended()
     answer = await teller.ask(InitProducerIdApi, request, { from })
@@ -185,7 +192,7 @@ const produce: Step = async (teller) => {
     timestamp: run.startedMs - 200_000_000 - at
   }))
   const baseSequence = teller.sequences[index]! + (random.chance(0.03) ? 1 : 0)
-  // Not as the first one: Kafka would go on to wait for a batch that it has refused before.
+  // The first batch is always transactional. Otherwise Kafka would keep waiting for a batch that it has rejected.
   const transactional = baseSequence === 0 || !random.chance(0.03)
   const batch = buildBatch(records, { producerId, producerEpoch, baseSequence, transactional })
   const { name, id } = teller.topic
@@ -217,14 +224,14 @@ const commitOffsets: Step = async (teller) => {
 const look: Step = async (teller) => {
   const { random } = teller
   const { name } = teller.topic
-  // In a cluster an unknown id is another node's on each side.
+  // In a cluster, an unknown id has a different coordinator on each side.
   const strangers = teller.nodes === ONE && random.chance(0.1) ? ["nobody", ""] : []
   const transactionalIds = [teller.transactionalId, ...strangers]
   await teller.ask(DescribeTransactionsApi, { transactionalIds })
   await teller.ask(DescribeProducersApi, { topics: [{ name, partitionIndexes: random.chance(0.1) ? [0, 9] : [0, 1] }] })
   await teller.ask(ListTransactionsApi, {
     stateFilters: random.pick([[], ["Ongoing"], ["CompleteCommit", "Nonsense"], ["Empty", "CompleteAbort"]]),
-    // Never all: what else there is has its own end.
+    // Always filters by producer, because other transactions end at their own times.
     producerIdFilters: [teller.producerId, ...(random.chance(0.3) ? [900_001] : [])],
     durationFilter: random.pick([-1, 0, 3_600_000]),
     transactionalIdPattern: random.pick([null, "", `${teller.transactionalId}.*`, "nobody"])
@@ -259,7 +266,7 @@ const end: Step = async (teller) => {
   const answer = await teller.ask(EndTxnApi, request, teller.versions(EndTxnApi, SECOND.end))
   if (answer?.errorCode !== 0) return
   await teller.ended()
-  // An end whose answer was lost is asked for again; or, by mistake, the other one.
+  // Retries EndTxn as if the response was lost, sometimes with the opposite outcome by mistake.
   if (random.chance(0.2)) {
     const again = { ...request, committed: random.chance(0.7) === request.committed }
     await teller.ask(EndTxnApi, again, teller.versions(EndTxnApi, SECOND.end))
@@ -268,7 +275,7 @@ const end: Step = async (teller) => {
   if (teller.generation === 2) teller.goOn(answer)
 }
 
-/** What an operator does to a transaction that hangs, or to one that does not. */
+/** Writes a marker, as an operator does to abort a hanging transaction. The transaction may not be hanging. */
 const mark: Step = async (teller) => {
   const { random } = teller
   const { producerId, producerEpoch } = teller
@@ -277,7 +284,7 @@ const mark: Step = async (teller) => {
   await teller.ask(WriteTxnMarkersApi, { markers: [{ ...marker, transactionVersion: random.below(3) }] })
 }
 
-/** In order, whatever there is to abort. */
+/** Aborts any open transaction with a valid request. */
 const abort: Step = async (teller) => {
   const { transactionalId, producerId, producerEpoch } = teller
   const request = { transactionalId, producerId, producerEpoch, committed: false }
@@ -287,7 +294,7 @@ const abort: Step = async (teller) => {
   if (teller.generation === 2) teller.goOn(answer)
 }
 
-/** As a client of the first generation does it before it writes; the second one has no such step. */
+/** Adds the partitions to the transaction, as a v1 client does before it writes. Transactions v2 has no such step. */
 const enrol: Step = async (teller) => {
   if (teller.generation === 2) return
   const { transactionalId, producerId, producerEpoch } = teller
@@ -320,10 +327,10 @@ const step = (random: Prng): Step => {
     at -= weight
     if (at < 0) return one
   }
-  throw new Error("a step has a weight that is no whole number")
+  throw new Error("the weight of a step is not an integer")
 }
 
-/** Some transactions of one producer, which may begin again in the middle of one. */
+/** Runs several transactions of one producer, which may restart in the middle of one. */
 export const live = async (teller: Teller): Promise<void> => {
   const { random } = teller
   await initialise(teller, false)
@@ -344,7 +351,7 @@ const life = async (world: World): Promise<void> => {
   await world.deleteTopic(topic)
 }
 
-/** What a producer may ask for before it has an id, and with limits that are none. */
+/** Sends requests for a producer that has no id yet, and with invalid timeouts. */
 const wrongBeginnings = async (world: World): Promise<void> => {
   const { random, run } = world
   await run.ask(InitProducerIdApi, {
@@ -366,6 +373,11 @@ const APIS: ReadonlyArray<Api> = [
 ]
 
 export const transactionMoves: ReadonlyArray<Move> = [
-  move("the life of a transactional producer", APIS, 4, life),
-  move("transactional producers that begin wrongly", [InitProducerIdApi, DescribeTransactionsApi], 1, wrongBeginnings)
+  move("transactional producer lifecycle", APIS, 4, life),
+  move(
+    "invalid initialization of transactional producers",
+    [InitProducerIdApi, DescribeTransactionsApi],
+    1,
+    wrongBeginnings
+  )
 ]

@@ -1,4 +1,4 @@
-/** All moves of the script. */
+/** All steps of the script. */
 import type { Move } from "../Move.ts"
 import { adminMoves } from "./Admin.ts"
 import { configMoves } from "./Configs.ts"

@@ -1,14 +1,11 @@
 /**
- * Differences in what is offered, and in administration.
+ * Differences in the supported APIs and in administration.
  */
 import type { Value } from "../Compare.ts"
 import { codeAround, isEmpty, type Rule } from "../Rule.ts"
 
-/** APIs that Kafka offers and ours does not. */
-const NOT_SERVED: ReadonlyMap<number, string> = new Map([
-  [71, "no sink for clients' telemetry"],
-  [72, "no sink for clients' telemetry"]
-])
+/** The telemetry APIs, which Kafka supports and chronik-effect does not. */
+const NOT_SERVED: ReadonlySet<number> = new Set([71, 72])
 const SHARE_AND_STREAMS = [
   [76, 79],
   [83, 92]
@@ -27,117 +24,142 @@ export const administrationRules: ReadonlyArray<Rule> = [
   {
     api: "*",
     path: /(^|\.)(errorMessage|batchIndexErrorMessage)$/,
-    what: "ours has a message with an error where Kafka has none",
+    what: "chronik-effect adds a message to some errors for which Kafka returns only the code.",
     when: (difference) => isEmpty(difference.kafka) && !isEmpty(difference.ours) && codeAround(difference) !== 0,
-    reason: "Clients put it into their log or exception when it is there; a sentence helps whoever reads that."
+    reason: "Clients put the message into their logs and exceptions, where it helps the user."
   },
   {
     api: "ApiVersions",
     path: "apiKeys[]",
-    what: `keys that ours does not offer: ${[...NOT_SERVED].map(([key, why]) => `${key} (${why})`).join(", ")}, 76-79 and 83-92 (no share and streams groups)`,
+    what:
+      "chronik-effect does not list the API keys 71 and 72 (client telemetry), or 76 to 79 and 83 to 92 (share " +
+      "groups and streams groups).",
     when: ({ kafka, ours }) => ours === undefined && isNotServed(kafka as Value),
-    reason: "Clients change what they do on the mere presence of a key, so only what is served is offered."
+    reason: "These APIs are not implemented, and clients change their behavior as soon as a key is listed."
   },
   {
     api: "ApiVersions",
     path: "apiKeys.maxVersion",
-    what: "ours offers ApiVersions 5, TxnOffsetCommit 6 and DeleteGroups 3",
+    what: "chronik-effect supports ApiVersions v5, TxnOffsetCommit v6 and DeleteGroups v3. Kafka 4.3.1 does not.",
     when: ({ kafka, ours, kafkaAround }) => Number(ours) === Number(kafka) + 1 && NEWER.has(kafkaAround.at(-1)?.apiKey),
-    reason: "They are in Kafka 4.4 and were served early; the peer is 4.3.1."
+    reason: "These versions are part of Kafka 4.4."
   },
   {
     api: "ApiVersions",
     path: /^(supportedFeatures|finalizedFeatures)\[\]$/,
-    what: "features other than metadata.version, group.version and transaction.version are not listed",
+    what: "chronik-effect lists only the features `metadata.version`, `group.version` and `transaction.version`.",
     when: ({ kafka, ours }) => ours === undefined && !SHARED_FEATURES.has((kafka as Value).name),
     reason:
-      "They announce share and streams groups, eligible leader replicas and voters of Kafka's kind, which ours has not."
+      "The other features announce share groups, streams groups, eligible leader replicas and KRaft voters, " +
+      "which chronik-effect does not have."
   },
   {
     api: "Metadata",
     path: /^topics(\.errorCode|\.topicId|\.partitions\[\])$/,
-    what: "a topic that the request creates is in the answer at once; Kafka answers UNKNOWN_TOPIC_OR_PARTITION first",
+    what:
+      "If the request auto-creates a topic, chronik-effect returns the topic at once. Kafka first returns " +
+      "`UNKNOWN_TOPIC_OR_PARTITION`.",
     when: (difference, request) => {
       const topic = difference.kafkaAround.at(-1)
       return request.allowAutoTopicCreation !== false && topic?.errorCode === 3
     },
     reason:
-      "Kafka creates it behind the answer and clients ask again after a pause; ours has it in the metadata log by then."
+      "Kafka creates the topic in the background, and the client has to retry. chronik-effect writes it to the " +
+      "metadata log before it responds."
   },
   {
     api: "DescribeLogDirs",
     path: "results.topics.partitions.partitionSize",
-    what: "ours is smaller after DeleteRecords, and differs by a little where the broker itself compresses",
+    what:
+      "chronik-effect reports a smaller `partitionSize` after DeleteRecords. The size also differs slightly if " +
+      "the broker compresses the records.",
     when: ({ kafka, ours }) => Number(ours) < Number(kafka) * 1.2,
     reason:
-      "Kafka counts the bytes of its files, in which deleted records stay until the whole file goes; ours counts what can be read. The compressors are others."
+      "Kafka counts file sizes, which include deleted records until their whole segment is removed. " +
+      "chronik-effect counts readable bytes. The two also use different compression libraries."
   },
   {
     api: "SaslAuthenticate",
     path: /^(errorCode|errorMessage|authBytes)$/,
-    what: "a SCRAM login of somebody who is no user: Kafka refuses him at once, ours asks for his proof first",
+    what:
+      "Kafka rejects an unknown SCRAM user at once. chronik-effect sends a challenge first, and then rejects the " +
+      "client's proof.",
     when: (difference, { authBytes }) =>
       codeAround(difference) === 58 && Buffer.from(authBytes as Uint8Array).includes("n=nobody,"),
-    reason: "Who tries names shall not learn which ones there are. The proof is refused."
+    reason: "A client must not be able to find out which user names exist."
   },
   {
     api: "DescribeProducers",
     path: "topics.partitions.activeProducers.lastTimestamp",
-    what: "ours is the broker's clock at the last append, Kafka's the time in the batch",
+    what:
+      "In chronik-effect, `lastTimestamp` is the broker's time at the last append. In Kafka, it is the timestamp " +
+      "of the batch.",
     when: ({ kafka, ours }) => Number(ours) > Number(kafka),
-    reason: "Record times are the client's: a producer with a clock that is wrong would expire at once or never."
+    reason:
+      "The client sets the timestamps of a batch. If expiry used them, a producer with a wrong clock would " +
+      "expire at once or never."
   },
   {
     api: "DescribeTopicPartitions",
     path: /^(topics|nextCursor)/,
-    what: "a topic without a name: Kafka UNKNOWN_SERVER_ERROR for all topics of the request, ours INVALID_TOPIC_EXCEPTION for that one",
+    what:
+      "If a topic name is empty, Kafka returns `UNKNOWN_SERVER_ERROR` for all topics in the request. " +
+      "chronik-effect returns `INVALID_TOPIC_EXCEPTION` for that topic only.",
     when: (_, request) => (request.topics as ReadonlyArray<Value>).some(({ name }) => name === ""),
-    reason: "Kafka's is an exception; the other topics of the request are well."
+    reason: "Kafka's error comes from an exception. The other topics in the request are valid."
   },
   {
     api: "ElectLeaders",
     path: "errorCode",
-    what: "an election type that does not exist, with no partition named: ours INVALID_REQUEST, Kafka NONE",
+    what:
+      "For an unknown election type with an empty partition list, Kafka returns no error. chronik-effect returns " +
+      "`INVALID_REQUEST`.",
     when: (_, { topicPartitions }) => Array.isArray(topicPartitions) && topicPartitions.length === 0,
-    reason: "The type is wrong whatever it is asked for."
+    reason: "The election type is invalid regardless of the partitions."
   },
   {
     api: "Metadata",
     versions: [10, 11],
     path: /./,
-    what: "topics asked by id: both refuse each with INVALID_REQUEST, Kafka's answer names no broker and no cluster",
+    what:
+      "Both reject topics that are requested by id with `INVALID_REQUEST`. Kafka also leaves the brokers and the " +
+      "cluster id out of the response.",
     when: (_, request) => ((request.topics ?? []) as ReadonlyArray<Value>).some(({ name }) => name === null),
-    reason: "The field is there since version 10 and may be used since 12; no client sends it before."
+    reason: "The topic id field exists from v10 but is allowed only from v12. No client sends it earlier."
   },
   {
     api: "*",
     path: "topics.topicAuthorizedOperations",
-    what: "a topic in error: Kafka tells operations that would be allowed on it, ours none",
+    what: "For a topic with an error, Kafka fills in `topicAuthorizedOperations`. chronik-effect does not.",
     when: (difference) => codeAround(difference) !== 0,
-    reason: "Clients do not look at them; without an authorizer the value says nothing."
+    reason: "Clients ignore the field for such a topic, and without an authorizer it has no meaning."
   },
   {
     api: "DescribeClientQuotas",
     path: "errorCode",
-    what: "a component with an unknown entity type and another mistake: Kafka UNSUPPORTED_VERSION, ours INVALID_REQUEST",
+    what:
+      "If a filter has an unknown entity type and a second error, Kafka returns `UNSUPPORTED_VERSION`. " +
+      "chronik-effect returns `INVALID_REQUEST`.",
     when: ({ kafka, ours }, { components }) =>
       kafka === 35 &&
       ours === 42 &&
       (components as ReadonlyArray<Value>).some(({ entityType }) => entityType === "nonsense"),
-    reason: "Of two mistakes each finds another one first."
+    reason: "The request has two errors, and the brokers check them in a different order."
   },
   {
     api: "AlterClientQuotas",
     path: "entries[]",
-    what: "an entity that is named twice: Kafka answers it once, ours twice",
+    what: "If the request names an entity twice, Kafka returns one result for it. chronik-effect returns two.",
     when: ({ kafka }) => kafka === undefined,
-    reason: "The second entry is not applied, and its answer says so."
+    reason: "The second entry is not applied, and its result reports that."
   },
   {
     api: "AlterPartitionReassignments",
     path: "allowReplicationFactorChange",
-    what: "a request without topics that says false: Kafka answers true",
+    what:
+      "For a request with no topics and `allowReplicationFactorChange` false, Kafka returns true in that field. " +
+      "chronik-effect returns false.",
     when: ({ kafka, ours }, { topics }) => kafka === true && ours === false && (topics as []).length === 0,
-    reason: "Kafka answers such a request before it looks at the field."
+    reason: "Kafka responds to an empty request before it reads the field."
   }
 ]

@@ -2,7 +2,7 @@
  * Differences in configs.
  */
 import type { Difference, Value } from "../Compare.ts"
-import { asks, type Rule } from "../Rule.ts"
+import { asks, codeList, type Rule } from "../Rule.ts"
 
 const TOPIC_OR_BROKER_CONFIG = /(^|\.)configs(\[\]|\.)/
 
@@ -17,8 +17,8 @@ const isOf = (resourceType: number, { kafkaAround }: Difference): boolean =>
 const [BROKER, LOGGER, GROUP] = [4, 8, 32]
 const TYPES: ReadonlySet<unknown> = new Set([2, BROKER, LOGGER, 16, GROUP])
 
-/** What this broker has not, by the beginning of the names that configure it. */
-const NOT_HERE = [
+/** Name prefixes of the broker configs that chronik-effect does not have. */
+export const NOT_HERE = [
   "sasl.kerberos.",
   "sasl.login.",
   "sasl.mechanism.",
@@ -58,7 +58,7 @@ const NOT_HERE = [
   "socket.connection.setup."
 ] as const
 
-/** What a node says of itself: where it is and what it was started with. */
+/** Configs that depend on a node's addresses, directories and startup settings. */
 const OF_THE_NODE: ReadonlySet<string> = new Set([
   "advertised.listeners",
   "controller.listener.names",
@@ -82,114 +82,129 @@ const ADDED: ReadonlyArray<string> = [
   "metadata.acks"
 ]
 
-/** Defaults that are other ones on purpose. */
-const OTHER_DEFAULTS: ReadonlyMap<string, string> = new Map([
-  ["broker.heartbeat.interval.ms", "a node's death is noticed in under a second"],
-  ["broker.session.timeout.ms", "a node's death is noticed in under a second"],
-  ["group.coordinator.rebalance.protocols", "no streams groups"],
-  ["group.initial.rebalance.delay.ms", "the first records come without a pause"],
-  ["leader.imbalance.check.interval.seconds", "a hand-over costs nobody anything, so leaders are back soon"],
-  ["offsets.topic.replication.factor", "one node alone works as it comes"],
-  ["sasl.enabled.mechanisms", "no Kerberos"],
-  ["socket.listen.backlog.size", "many clients may connect at once"],
-  ["ssl.endpoint.identification.algorithm", "the authority and the cluster secret identify a node"],
-  ["ssl.keystore.type", "the format is detected"],
-  ["ssl.truststore.type", "the format is detected"]
+/** Defaults that differ on purpose, each with its reason. */
+export const OTHER_DEFAULTS: ReadonlyMap<string, string> = new Map([
+  ["broker.heartbeat.interval.ms", "A node failure is detected in under a second."],
+  ["broker.session.timeout.ms", "A node failure is detected in under a second."],
+  ["group.coordinator.rebalance.protocols", "Streams groups are not supported."],
+  ["group.initial.rebalance.delay.ms", "A new consumer gets its first records without a delay."],
+  [
+    "leader.imbalance.check.interval.seconds",
+    "Leadership transfers are cheap, so preferred leaders can be restored sooner."
+  ],
+  ["offsets.topic.replication.factor", "A single node works without configuration."],
+  ["sasl.enabled.mechanisms", "Kerberos is not supported."],
+  ["socket.listen.backlog.size", "Many clients can connect at the same time."],
+  ["ssl.endpoint.identification.algorithm", "The CA and the cluster secret identify a node."],
+  ["ssl.keystore.type", "The file format is detected automatically."],
+  ["ssl.truststore.type", "The file format is detected automatically."]
 ])
 
-/** Names of the script of which there is no resource. */
+/** The names that the script uses for resources that do not exist. */
 const MISSING: ReadonlySet<unknown> = new Set(["", "..", "a/b", "unknown"])
 
 export const configRules: ReadonlyArray<Rule> = [
   {
     api: "*",
     path: /configs(\[\]|\.configSource|\.synonyms\[\]|\.synonyms\.source)$/,
-    what: "min.insync.replicas: Kafka shows it as a dynamic default of the cluster, ours as the default",
+    what:
+      "Kafka reports the source of `min.insync.replicas` as a dynamic cluster-wide default. chronik-effect " +
+      "reports it as the built-in default. The value is the same.",
     when: (difference) => nameOf(difference) === "min.insync.replicas",
     reason:
-      "Formatting a Kafka with eligible leader replicas writes it into the metadata; ours has nothing written. The value is the same."
+      "Kafka writes this config into its metadata when the cluster is formatted with eligible leader replicas. " +
+      "chronik-effect does not."
   },
   {
     api: "IncrementalAlterConfigs",
     path: /^responses\.(errorCode|errorMessage)$/,
-    what: "an operation that does not exist: ours INVALID_REQUEST, Kafka UNKNOWN_SERVER_ERROR, or what another key of the resource deserves",
+    what:
+      "For an unknown config operation, chronik-effect returns `INVALID_REQUEST`. Kafka returns " +
+      "`UNKNOWN_SERVER_ERROR`, or the error of another invalid key of the same resource.",
     when: ({ kafkaAround }, request) =>
       kafkaAround.at(-1)?.errorCode !== 0 &&
       asks(request, ({ configOperation }) => Number(configOperation) < 0 || Number(configOperation) > 3),
-    reason:
-      "The request is wrong, not the server; of several keys Kafka takes first which its hash map happens to hold first."
+    reason: "The fault is in the request, not in the server. Kafka checks several keys in hash map order."
   },
   {
     api: "DescribeConfigs",
     path: TOPIC_OR_BROKER_CONFIG,
-    what: `broker configs that ours does not have: ${NOT_HERE.join(" ")}`,
+    what: "chronik-effect lacks [some broker configs](#broker-configs-that-only-kafka-has).",
     when: (difference) =>
       isOf(BROKER, difference) &&
       difference.ours === undefined &&
       NOT_HERE.some((beginning) => nameOf(difference).startsWith(beginning)),
     reason:
-      "They configure Kerberos, a broker's own logins, Java's TLS, share and streams groups, KRaft, tiered storage, telemetry and Java classes, which ours has not; a config without effect would mislead."
+      "They configure features that chronik-effect does not have. A config that has no effect would be misleading."
   },
   {
     api: "DescribeConfigs",
     path: "results.configs[]",
-    what: `broker configs that Kafka does not have: ${ADDED.join(", ")}`,
+    what: `chronik-effect also lists these broker configs: ${codeList(ADDED)}.`,
     when: ({ kafka, ours }) => kafka === undefined && ADDED.includes(String((ours as Value).name)),
-    reason: "The first two are of Kafka's authorizer, which is a plugin there; the others are ours alone."
+    reason:
+      "The first two belong to Kafka's authorizer, which is a plugin in Kafka. The others exist only in " +
+      "chronik-effect."
   },
   {
     api: "DescribeConfigs",
     path: TOPIC_OR_BROKER_CONFIG,
-    what: `what a node says of itself: ${[...OF_THE_NODE].join(", ")}`,
+    what: `The values of these configs differ: ${codeList(OF_THE_NODE)}.`,
     when: (difference) => isOf(BROKER, difference) && OF_THE_NODE.has(nameOf(difference)),
-    reason: "The two nodes have other addresses and directories, and were started with other settings."
+    reason: "The two brokers in the test have different addresses, directories and startup settings."
   },
   {
     api: "DescribeConfigs",
     path: /^results\.configs\.(value|synonyms\.value)$/,
-    what: `other defaults: ${[...OTHER_DEFAULTS].map(([name, why]) => `${name} (${why})`).join(", ")}`,
+    what: "Some broker configs have [different defaults](#broker-configs-with-different-defaults).",
     when: (difference) => isOf(BROKER, difference) && OTHER_DEFAULTS.has(nameOf(difference)),
-    reason: "Each is another decision, for the reason beside it."
+    reason: "Each default has its own reason, which is listed with it."
   },
   {
     api: "DescribeConfigs",
     path: "results.configs[]",
-    what: "group configs of share and streams groups",
+    what: "chronik-effect does not list the group configs `share.*` and `streams.*`.",
     when: (difference) =>
       isOf(GROUP, difference) && difference.ours === undefined && /^(share|streams)\./.test(nameOf(difference)),
-    reason: "There are no such groups."
+    reason: "Share groups and streams groups are not supported."
   },
   {
     api: "DescribeConfigs",
     path: TOPIC_OR_BROKER_CONFIG,
-    what: "the levels of loggers: Kafka's Java loggers by name, ours one, root",
+    what: "Kafka lists a log level for each of its Java loggers. chronik-effect lists one logger, `root`.",
     when: (difference) => isOf(LOGGER, difference),
-    reason: "They are names of Java packages."
+    reason: "Kafka's logger names are Java package names."
   },
   {
     api: "DescribeConfigs",
     path: /^results/,
-    what: "a resource of a type that does not exist: Kafka refuses all resources of the request, ours that one",
+    what:
+      "If a resource has an unknown type, Kafka rejects all resources in the request. chronik-effect rejects " +
+      "only that resource.",
     when: (_, request) => asks(request, ({ resourceType }) => resourceType !== undefined && !TYPES.has(resourceType)),
-    reason: "The others are well, and each has a code of its own."
+    reason: "The other resources are valid, and each has its own error code."
   },
   {
     api: "AlterConfigs",
     path: /^responses\.(errorCode|errorMessage)$/,
-    what: "replacing the configs of all brokers without min.insync.replicas: Kafka INVALID_CONFIG, ours takes it",
+    what:
+      "If the request replaces the cluster-wide broker configs and omits `min.insync.replicas`, Kafka returns " +
+      "`INVALID_CONFIG`. chronik-effect accepts the request.",
     when: ({ kafkaAround }, request) =>
       kafkaAround.at(-1)?.errorCode === 40 &&
       asks(request, (each) => each.resourceType === BROKER && each.resourceName === ""),
-    reason: "Kafka must keep that config for its eligible leader replicas."
+    reason: "Kafka needs that config for eligible leader replicas, which chronik-effect does not have."
   },
   {
     api: "*",
     path: /^responses\.errorCode$/,
-    what: "a config that is wrong for a resource that is not there: Kafka INVALID_CONFIG or INVALID_REQUEST, ours the code of the resource",
+    what:
+      "If a request sets an invalid config on a resource that does not exist, Kafka reports the config " +
+      "(`INVALID_CONFIG` or `INVALID_REQUEST`). chronik-effect reports the resource.",
     when: ({ kafka, ours, kafkaAround }) => {
       const { resourceName } = kafkaAround.at(-1) ?? {}
       return [40, 42].includes(Number(kafka)) && [3, 17, 42].includes(Number(ours)) && MISSING.has(resourceName)
     },
-    reason: "Of two mistakes each finds another one first."
+    reason: "The request has two errors, and the brokers check them in a different order."
   }
 ]

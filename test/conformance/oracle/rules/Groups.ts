@@ -1,5 +1,5 @@
 /**
- * Differences in groups.
+ * Differences in consumer groups.
  */
 import { asks, type Rule } from "../Rule.ts"
 
@@ -9,30 +9,39 @@ export const groupRules: ReadonlyArray<Rule> = [
   {
     api: "ConsumerGroupDescribe",
     path: /^groups\.(groupEpoch|assignmentEpoch|groupState|members\.memberEpoch|members\.assignment\.topicPartitions\[\])$/,
-    what: "epochs and the state of a group with a subscription by regular expression",
+    what:
+      "If a group subscribes by regular expression, its epochs, its state and its members' current assignments " +
+      "can differ. The target assignment is the same.",
     when: (_, request) => (request.groupIds as ReadonlyArray<unknown>).some(byExpression),
-    reason: "They count the steps above. The target assignment is compared."
+    reason: "The brokers resolve the expression at different times, so they go through different numbers of epochs."
   },
   {
     api: "ConsumerGroupHeartbeat",
     path: "errorCode",
-    what: "a member of a group that is not there any more: ours UNKNOWN_MEMBER_ID, Kafka GROUP_ID_NOT_FOUND",
+    what:
+      "If a member's group no longer exists, Kafka returns `GROUP_ID_NOT_FOUND`. chronik-effect returns " +
+      "`UNKNOWN_MEMBER_ID`.",
     when: ({ kafka, ours }, { memberEpoch }) => kafka === 69 && ours === 25 && Number(memberEpoch) > 0,
-    reason: "Consumers take Kafka's code as the end and stop for good; after ours they join again."
+    reason: "Consumers treat Kafka's error as fatal and stop. After `UNKNOWN_MEMBER_ID`, they rejoin."
   },
   {
     api: "OffsetFetch",
     path: "groups.errorCode",
-    what: "a member epoch without a member id: ours UNKNOWN_MEMBER_ID, Kafka UNKNOWN_SERVER_ERROR",
+    what:
+      "For a member epoch without a member id, Kafka returns `UNKNOWN_SERVER_ERROR`. chronik-effect returns " +
+      "`UNKNOWN_MEMBER_ID`.",
     when: ({ kafka }, request) =>
       kafka === -1 && asks(request, ({ memberId, memberEpoch }) => memberId === null && Number(memberEpoch) >= 0),
-    reason: "Kafka's is an exception on the id that is not there."
+    reason: "Kafka's error comes from an exception on the missing id."
   },
   {
     api: "OffsetDelete",
     path: "topics.partitions.errorCode",
-    what: "offsets of a classic group while a member joins: ours GROUP_SUBSCRIBED_TO_TOPIC for what it subscribes to, or may subscribe to where that cannot be read; Kafka looks at the last generation only",
+    what:
+      "While a member joins a classic group, chronik-effect returns `GROUP_SUBSCRIBED_TO_TOPIC` for that " +
+      "member's topics, or for any topic if it cannot parse the subscription. Kafka checks only the previous " +
+      "generation, and deletes the offsets.",
     when: ({ kafka, ours }) => kafka === 0 && ours === 86,
-    reason: "The new member would begin at the reset policy a moment later."
+    reason: "Without the offsets, the new member would fall back to `auto.offset.reset` a moment later."
   }
 ]

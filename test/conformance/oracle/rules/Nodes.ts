@@ -1,5 +1,5 @@
 /**
- * Differences in what only clusters are asked (`Nodes.ts` beside this folder).
+ * Differences that appear only in clusters (see `../Nodes.ts`).
  */
 import type { Value } from "../Compare.ts"
 import type { Rule } from "../Rule.ts"
@@ -10,50 +10,56 @@ export const nodeRules: ReadonlyArray<Rule> = [
   {
     api: "*",
     path: "controllerId",
-    what: "of several nodes ours names the one that was asked as the controller, Kafka any that lives",
+    what: "In `controllerId`, chronik-effect returns the node that received the request. Kafka returns any live broker.",
     when: ({ kafka, ours }) => isNode(kafka) && isNode(ours),
-    reason: "Every node takes every request and sends it on where it must. Who leads is DescribeQuorum's matter."
+    reason: "Every node accepts every request and forwards it if necessary. DescribeQuorum shows the actual leader."
   },
   {
     api: "*",
     path: "topics.partitions.leaderEpoch",
-    what: "how often the leader of a partition with several replicas has been elected",
+    what: "The `leaderEpoch` of a replicated partition can differ. The leader is the same.",
     when: ({ kafka, ours, kafkaAround }) =>
       Number(kafka) >= 0 && Number(ours) >= 0 && Number((kafkaAround.at(-1)?.replicaNodes as [])?.length) > 1,
-    reason: "Nodes of a busy machine miss each other now and then; the leader that is named is compared."
+    reason: "On a busy host, nodes sometimes miss heartbeats, which causes extra elections."
   },
   {
     api: "DescribeQuorum",
     path: /^topics\.partitions\.(leaderId|leaderEpoch|highWatermark|(currentVoters|observers)\.logEndOffset)$/,
-    what: "who leads, in which epoch, and how many entries there are",
+    what: "The leader, its epoch, the high watermark and the log end offsets differ.",
     when: ({ kafka, ours }) => isNode(kafka) && isNode(ours),
-    reason: "Elections have their own outcome, and the entries are each broker's own."
+    reason: "Each cluster holds its own elections and writes its own metadata records."
   },
   {
     api: "DescribeQuorum",
     path: "topics.partitions.currentVoters.replicaDirectoryId",
-    what: "voters of a Kafka whose quorum is configured have no directory ids",
-    reason: "Ours always knows the disk of a voter: another one under the same node id is a stranger."
+    what:
+      "chronik-effect always reports the directory id of each voter. Kafka reports none if its quorum is " +
+      "configured statically.",
+    reason:
+      "chronik-effect always records a voter's disk, so that it does not mistake another disk with the same node " +
+      "id for that voter."
   },
   {
     api: "DescribeQuorum",
     path: /^nodes\.listeners\.(name|port)$/,
-    what: "Kafka names the listener of its controllers, ours the one for clients",
-    reason: "Nodes talk to each other in a protocol of their own, of which no client of Kafka could make use."
+    what: "Kafka returns each node's controller listener. chronik-effect returns its client listener.",
+    reason: "chronik-effect nodes talk to each other in their own protocol, which Kafka clients cannot use."
   },
   {
     api: "UpdateFeatures",
     path: "results.errorMessage",
-    what: "an update that was made: Kafka's message is the word NONE, ours has none",
+    what: "After a successful update, Kafka sets the error message to `NONE`. chronik-effect sets no message.",
     when: ({ kafka }) => kafka === "NONE",
-    reason: "There is nothing to say."
+    reason: "There is no error to describe."
   },
   {
     api: "Metadata",
     versions: [0, 0],
     path: /^topics\.partitions\.(errorCode|replicaNodes\[\]|isrNodes\[\])$/,
-    what: "a partition with a replica on a dead node: Kafka REPLICA_NOT_AVAILABLE without that replica, ours as in all later versions",
+    what:
+      "If a replica is on a node that is down, Kafka returns `REPLICA_NOT_AVAILABLE` and omits the replica. " +
+      "chronik-effect responds as it does in later versions.",
     when: ({ kafkaAround }) => (kafkaAround.at(-1) as Value).errorCode === 9,
-    reason: "Its leader is there, and that is what a client looks for."
+    reason: "The partition still has a leader, which is what the client needs."
   }
 ]

@@ -1,5 +1,5 @@
 /**
- * Differences in what goes into a log and comes out.
+ * Differences in producing and fetching records.
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { type BatchView, batchesOf } from "../Batches.ts"
@@ -14,39 +14,52 @@ export const recordRules: ReadonlyArray<Rule> = [
   {
     api: "Produce",
     path: "responses.partitionResponses.logAppendTimeMs",
-    what: "a batch that comes again: Kafka tells the batch's own time, ours -1 as the first time",
+    what:
+      "For a duplicate batch, Kafka returns the batch's timestamp as `logAppendTimeMs`. chronik-effect returns " +
+      "-1, as it did for the original batch.",
     when: ({ ours, kafka, kafkaAround }) => ours === -1 && Number(kafka) > 0 && kafkaAround.at(-1)?.errorCode === 0,
-    reason: "The topic has create time, for which the field is -1; Kafka takes it from what it keeps of the producer."
+    reason: "The field is -1 for a topic that uses `CreateTime`. Kafka copies the timestamp from its producer state."
   },
   {
     api: "Produce",
     path: /^responses\.partitionResponses\.(errorCode|baseOffset|logStartOffset|errorMessage)$/,
-    what: "a timeout of 0 or less: ours REQUEST_TIMED_OUT, Kafka NONE",
+    what:
+      "With a timeout of 0 or less, chronik-effect returns `REQUEST_TIMED_OUT`. A single Kafka broker returns no " +
+      "error.",
     when: ({ kafkaAround }, request) => Number(request.timeoutMs) <= 0 && kafkaAround.at(-1)?.errorCode === 0,
     reason:
-      "Ours answers after an fsync, with acks=1 too, and that takes time; Kafka on one node waits for nothing, with replicas and acks=-1 it answers the same."
+      "chronik-effect waits for an fsync, even with `acks=1`. Kafka also times out if it has to wait, which it " +
+      "does with replicas and `acks=all`."
   },
   {
     api: "Produce",
     path: /^responses\.partitionResponses\.(errorCode|baseOffset|logStartOffset|errorMessage|recordErrors\[\])$/,
-    what: "a batch that claims log append time on a topic with create time: ours INVALID_TIMESTAMP, Kafka stores it with the flag cleared",
+    what:
+      "If a batch has the `LogAppendTime` flag and the topic uses `CreateTime`, Kafka clears the flag and stores " +
+      "the batch. chronik-effect returns `INVALID_TIMESTAMP`.",
     when: (_, request) =>
       sentBatches(request).some((batch) => (attributesOf(batch) & RecordBatch.LOG_APPEND_TIME_FLAG) !== 0),
-    reason: "No client sends it; to clear the flag the broker would have to rewrite the batch and its CRC."
+    reason: "No client sends such a batch. To clear the flag, the broker would have to rewrite the batch and its CRC."
   },
   {
     api: "Produce",
     path: /^responses\.partitionResponses\.(errorCode|baseOffset|logStartOffset|errorMessage)$/,
-    what: "records that do not fill their batch, whatever its right CRC: ours INVALID_RECORD, Kafka UNKNOWN_SERVER_ERROR",
+    what:
+      "For some batches with a valid CRC whose records do not match the batch length, Kafka returns " +
+      "`UNKNOWN_SERVER_ERROR`. chronik-effect returns `INVALID_RECORD`.",
     when: ({ kafkaAround }, request) =>
       kafkaAround.at(-1)?.errorCode === -1 &&
       sentBatches(request).some((batch) => batch.getUint8(RecordBatch.RECORDS_AT) === 0xff),
-    reason: "Kafka's is an exception where it reads the records; with others that do not fill it answers as ours."
+    reason:
+      "Kafka's error comes from an exception while it reads the records. For other batches of this kind, it also " +
+      "returns `INVALID_RECORD`."
   },
   {
     api: "Produce",
     path: /^responses\.partitionResponses\.(errorCode|baseOffset|logStartOffset|errorMessage)$/,
-    what: "a record time below -1 on a topic for which the broker compresses anew: Kafka UNKNOWN_SERVER_ERROR, ours stores it",
+    what:
+      "If a record's timestamp is below -1 and the broker recompresses the batch, Kafka returns " +
+      "`UNKNOWN_SERVER_ERROR`. chronik-effect stores the record.",
     when: ({ kafkaAround }, request) =>
       kafkaAround.at(-1)?.errorCode === -1 &&
       sentBatches(request).some(
@@ -54,68 +67,84 @@ export const recordRules: ReadonlyArray<Rule> = [
           batch.getBigInt64(RecordBatch.MAX_TIMESTAMP_AT) < -1n ||
           batch.getBigInt64(RecordBatch.BASE_TIMESTAMP_AT) < -1n
       ),
-    reason: "Where it does not compress Kafka stores it too; the exception is its batch builder's."
+    reason:
+      "Kafka's error comes from an exception in its batch builder. Without recompression, Kafka also stores the " +
+      "record."
   },
   {
     api: "Produce",
     path: /^responses\.partitionResponses\.(errorCode|baseOffset|logStartOffset|errorMessage)$/,
-    what: "a negative epoch of a producer that the partition does not know: ours INVALID_PRODUCER_EPOCH, Kafka UNKNOWN_SERVER_ERROR or NONE",
+    what:
+      "For a negative epoch from a producer that is new to the partition, Kafka returns `UNKNOWN_SERVER_ERROR` " +
+      "or no error. chronik-effect returns `INVALID_PRODUCER_EPOCH`.",
     when: ({ kafkaAround }, request) =>
       [-1, 0].includes(Number(kafkaAround.at(-1)?.errorCode)) &&
       sentBatches(request).some(
         (batch) =>
           batch.getBigInt64(RecordBatch.PRODUCER_ID_AT) >= 0n && batch.getInt16(RecordBatch.PRODUCER_EPOCH_AT) < 0
       ),
-    reason: "It is what Kafka answers once it knows the producer; no broker gives out such an epoch."
+    reason:
+      "No broker assigns a negative epoch. Kafka also returns `INVALID_PRODUCER_EPOCH` once it knows the producer."
   },
   {
     api: "Produce",
     path: "responses.partitionResponses.errorCode",
-    what: "acks that do not exist, and a partition that does not exist or a codec that the version has not: ours INVALID_REQUIRED_ACKS, Kafka the other code",
+    what:
+      "If `acks` is invalid and the request also has an unknown partition or a codec that its version does not " +
+      "support, chronik-effect returns `INVALID_REQUIRED_ACKS`. Kafka returns the other error.",
     when: ({ kafka, ours }) => ours === 21 && [3, 76, 100].includes(Number(kafka)),
-    reason: "Of two mistakes each finds another one first."
+    reason: "The request has two errors, and the brokers check them in a different order."
   },
   {
     api: "OffsetForLeaderEpoch",
     path: /^topics\.partitions\.(leaderEpoch|endOffset)$/,
-    what: "an epoch below -1: Kafka answers it with itself and the first offset, ours with -1",
+    what: "For an epoch below -1, Kafka returns that epoch and the first offset. chronik-effect returns -1.",
     when: (_, request) => asks(request, ({ leaderEpoch }) => Number(leaderEpoch) < -1),
-    reason: "No leader has such an epoch, so no client can ask for it."
+    reason: "No leader has such an epoch, so no client requests it."
   },
   {
     api: "ListOffsets",
     versions: [7, 11],
     path: /^topics\.partitions\.(timestamp|offset|leaderEpoch)$/,
-    what: "the largest timestamp of a log whose first records were deleted: Kafka may name a deleted one, ours the largest that is left, or none",
+    what:
+      "After DeleteRecords, Kafka can return a deleted record for `MAX_TIMESTAMP`. chronik-effect returns the " +
+      "remaining record with the largest timestamp, if there is one.",
     when: ({ path, kafka, ours }, request) =>
       (ours === -1 || (path.endsWith("offset") ? Number(kafka) < Number(ours) : Number(kafka) > Number(ours))) &&
       asks(request, ({ timestamp }) => timestamp === -3),
-    reason: "It lies before the log start and cannot be read: a client that goes there gets OFFSET_OUT_OF_RANGE."
+    reason: "A deleted record is before the log start offset. A client that seeks to it gets `OFFSET_OUT_OF_RANGE`."
   },
   {
     api: "Fetch",
     path: "responses.partitions.abortedTransactions",
-    what: "read_committed, and no records because a limit is reached: Kafka null, ours an empty list",
+    what:
+      "If a `read_committed` fetch returns no records because of a size limit, `abortedTransactions` is null in " +
+      "Kafka and an empty list in chronik-effect.",
     when: ({ kafka, ours, kafkaAround }) =>
       kafka === null && (ours as []).length === 0 && batchesOf(kafkaAround.at(-1)!.records as Uint8Array).length === 0,
-    reason: "Kafka has not read anything then; clients take both for none."
+    reason: "Kafka has not read the log in this case. Clients treat both values the same."
   },
   {
     api: "Fetch",
     path: "responses.partitions.records[]",
-    what: "Kafka's records of a partition end where a segment does, ours go on with the next one",
+    what: "Kafka stops reading a partition at the end of a segment. chronik-effect continues with the next segment.",
     when: ({ kafka, ours }) => isBeginningOf(kafka as ReadonlyArray<BatchView>, ours as ReadonlyArray<BatchView>),
-    reason: "An answer within its limits may hold any number of batches; where segments end is each broker's business."
+    reason:
+      "A response can hold any number of batches within its size limits, and each broker chooses its own segment " +
+      "boundaries."
   },
   {
     api: "Fetch",
     path: /./,
-    what: "a negative size or an isolation level that does not exist: Kafka UNKNOWN_SERVER_ERROR, ours takes 0",
+    what:
+      "For a negative size limit or an unknown isolation level, Kafka returns `UNKNOWN_SERVER_ERROR`. " +
+      "chronik-effect treats the value as 0.",
     when: (_, request) =>
       Number(request.isolationLevel) > 1 ||
       Number(request.maxBytes) < 0 ||
       asks(request, ({ partitionMaxBytes }) => Number(partitionMaxBytes) < 0),
     reason:
-      "Kafka's is an exception in the read path that fails the partition, or with a level the whole request. No client sends either."
+      "No client sends such values. In Kafka, they cause an exception, which fails the partition (size limit) " +
+      "or the whole request (isolation level)."
   }
 ]

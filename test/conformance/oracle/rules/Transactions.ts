@@ -12,24 +12,33 @@ export const transactionRules: ReadonlyArray<Rule> = [
     api: "TxnOffsetCommit",
     versions: [5, 5],
     path: "topics.partitions.errorCode",
-    what: "a producer under an id that is not its own, in a group that takes part in its transaction already: ours INVALID_REQUEST or INVALID_PRODUCER_ID_MAPPING, Kafka takes the offsets",
+    what:
+      "If the group is already part of the transaction and the producer sends an id that is not its own, Kafka " +
+      "accepts the offsets. chronik-effect returns `INVALID_REQUEST` or `INVALID_PRODUCER_ID_MAPPING`.",
     when: ({ kafka, ours }) => kafka === 0 && (ours === INVALID_REQUEST || ours === INVALID_PRODUCER_ID_MAPPING),
-    reason: "Kafka does not ask the coordinator again once the group takes part; no client changes its id."
+    reason:
+      "Kafka does not check with the transaction coordinator again once the group is part of the transaction. No " +
+      "client changes its id."
   },
   {
     api: "TxnOffsetCommit",
     path: "topics.partitions.errorCode",
-    what: "an unknown member of a group whose only offsets were aborted: ours ILLEGAL_GENERATION, Kafka UNKNOWN_MEMBER_ID",
+    what:
+      "For an unknown member of a group whose only offsets were aborted, Kafka returns `UNKNOWN_MEMBER_ID`. " +
+      "chronik-effect returns `ILLEGAL_GENERATION`.",
     when: ({ kafka, ours }) => kafka === UNKNOWN_MEMBER_ID && ours === ILLEGAL_GENERATION,
     reason:
-      "Kafka keeps an empty group of such offsets until its next look for expired ones; ours has none. Clients abort after both."
+      "Kafka keeps the empty group until its next check for expired offsets, and chronik-effect does not. " +
+      "Clients abort the transaction after either error."
   },
   {
     api: "Produce",
     path: "responses.partitionResponses.logStartOffset",
-    what: "the first batch of a transaction with an epoch that is over: ours tells where the log starts, Kafka -1",
+    what:
+      "If the first batch of a transaction is rejected for a stale producer epoch, Kafka returns -1 as " +
+      "`logStartOffset`. chronik-effect returns the actual log start offset.",
     when: (difference, request) =>
       request.transactionalId !== null && codeAround(difference) === INVALID_PRODUCER_EPOCH,
-    reason: "Kafka finds the epoch before it looks at the log. Clients do not read the field of a refusal."
+    reason: "Kafka checks the epoch before it accesses the log. Clients ignore the field after this error."
   }
 ]

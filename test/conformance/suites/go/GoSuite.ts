@@ -1,5 +1,5 @@
 /**
- * Go clients: franz-go and sarama, one small program each, built into the cache.
+ * The suites for the Go clients franz-go and sarama. Each is a small program that is built into the cache.
  */
 import { join } from "node:path"
 import { addTold, toldCases } from "../External.ts"
@@ -13,7 +13,7 @@ const binaries = (context: Context): string => join(context.cache, "go", "bin")
 const prepare = async (context: Context): Promise<string | undefined> => {
   if (!installed("go", "version")) return "Go is not installed (Debian package golang, or newer)."
   const out = folder(context.cache, "go", "bin")
-  // Go's own cache makes this a matter of a second after the first time.
+  // After the first build, Go's build cache makes this take about a second.
   await must("nice", ["go", "build", "-o", `${out}/`, "./..."], {
     cwd: import.meta.dirname,
     timeoutMs: SECONDS_MAX * 1000
@@ -38,5 +38,5 @@ const suite = (name: string, about: string, program: string): Suite => ({
 
 export const goSuites: ReadonlyArray<Suite> = [
   suite("franz-go", "franz-go 1.22 and its admin client", "franz"),
-  suite("sarama", "sarama 1.61, as for Kafka 1.0, 2.8 and its newest", "saramaclient")
+  suite("sarama", "sarama 1.61, configured for Kafka 1.0, 2.8 and its newest version", "saramaclient")
 ]

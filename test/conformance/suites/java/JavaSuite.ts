@@ -1,5 +1,5 @@
 /**
- * Apache Kafka's Java clients, through its own command line tools.
+ * The suites for Apache Kafka's Java clients, which are tested through Kafka's command line tools.
  */
 import { join } from "node:path"
 import { folder } from "../Programs.ts"
@@ -39,18 +39,18 @@ const PARTS: Readonly<Record<string, Part>> = {
   security: securityCases
 }
 
-/** What the brokers of some parts are started with. */
+/** Additional broker configs for some parts. */
 const CONFIGS: Readonly<Record<string, Readonly<Record<string, string>>>> = { security: SECURED }
 
 const runAll = async (context: Context, version: KafkaVersion): Promise<ReadonlyArray<Case>> => {
   const classpath = await jars(version)
   if (classpath.missing !== undefined) throw new Error(classpath.missing)
-  // --case takes the name of a part, too: then that part runs in whole.
+  // --case also accepts the name of a part, and then runs that whole part.
   const parts = Object.entries(PARTS).filter(([name]) => context.only.length === 0 || context.only.includes(name))
   const cases = new Cases(parts.length === 0 ? context : { ...context, only: [] })
   const archive = join(folder(context.cache, "java", version), "classes.jsa")
   for (const [name, part] of parts.length === 0 ? Object.entries(PARTS) : parts) {
-    // A broker for each part: what one leaves behind or breaks is nothing to the next.
+    // Each part gets its own broker, so that it cannot affect the next part.
     const wishes = {
       partitions: 2,
       nodes: NODES[name] ?? 1,
@@ -61,7 +61,7 @@ const runAll = async (context: Context, version: KafkaVersion): Promise<Readonly
       await part(cases, new JavaTools(version, classpath.path, broker, archive), broker).catch((error: unknown) => {
         const reason = error instanceof Error ? error.message : String(error)
         cases.push({
-          name: `${name}: what its cases need`,
+          name: `${name}: setup`,
           outcome: "failed",
           reason,
           seconds: (performance.now() - started) / 1000

@@ -1,14 +1,14 @@
 /**
- * Apache Kafka's own command line tools against our broker, each call a Java process of its own.
+ * Runs Apache Kafka's command line tools against chronik-effect, each call in its own Java process.
  *
- * Some classes moved between 3.9 and 4.x; callers use the newer name.
+ * Some classes moved between 3.9 and 4.x. Callers use the newer name.
  */
 import { existsSync } from "node:fs"
 import { account, background, type Finished, must, type Running, type RunOptions, run } from "../Programs.ts"
 import type { BrokerAddress } from "../Suite.ts"
 import type { KafkaVersion } from "./Jars.ts"
 
-/** A small heap and the first compiler only: these programs live for a second. */
+/** A small heap and only the C1 compiler, because these programs run for about a second. */
 const JVM = [
   ...[
     "-XX:TieredStopAtLevel=1",
@@ -21,7 +21,7 @@ const JVM = [
   "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"
 ]
 
-/** Where 3.9 has a class that 4.x moved into `org.apache.kafka.tools`. */
+/** The 3.9 names of the classes that 4.x moved to `org.apache.kafka.tools`. */
 const OLD_HOMES: Readonly<Record<string, string>> = {
   "org.apache.kafka.tools.ConsoleProducer": "kafka.tools.ConsoleProducer",
   "org.apache.kafka.tools.AclCommand": "kafka.admin.AclCommand",
@@ -36,12 +36,12 @@ const label = (tool: string, args: ReadonlyArray<string>): string => `${tool.spl
 export class JavaTools {
   readonly version: KafkaVersion
   readonly bootstrap: string
-  /** How many brokers there are. */
+  /** The number of brokers. */
   readonly nodes: number
   readonly #classpath: string
   readonly #archive: string
 
-  /** `archive`: where the classes of a first run are kept, so that later ones start in half the time. */
+  /** `archive` is the class data sharing file. The first run writes it, so that later runs start in half the time. */
   constructor(version: KafkaVersion, classpath: string, broker: BrokerAddress, archive: string) {
     this.version = version
     this.#classpath = classpath
@@ -54,32 +54,37 @@ export class JavaTools {
     return this.version.startsWith("4.")
   }
 
-  /** Whether an artifact is among the jars: a folder that a user names may hold the command line tools only. */
+  /**
+   * Returns whether an artifact is on the class path. A user-provided folder may contain only the command line tools.
+   */
   has(artifact: string): boolean {
     return this.#classpath.includes(`/${artifact}-${this.version}.jar`)
   }
 
-  /** Runs a tool as it is, and gives all that it wrote; for calls that are expected to fail. */
+  /** Runs a tool that may fail, and returns all its output. */
   attempt(tool: string, args: ReadonlyArray<string>, options: RunOptions = {}): Promise<Finished> {
     return run("java", this.#arguments(tool, args), { timeoutMs: TOOL_MS_MAX, label: label(tool, args), ...options })
   }
 
-  /** Runs a tool that must succeed, and gives its standard output. */
+  /** Runs a tool that must succeed, and returns its standard output. */
   run(tool: string, args: ReadonlyArray<string>, options: RunOptions = {}): Promise<string> {
     return must("java", this.#arguments(tool, args), { timeoutMs: TOOL_MS_MAX, label: label(tool, args), ...options })
   }
 
-  /** The same with `--bootstrap-server` before the arguments. */
+  /** Like `run`, but adds `--bootstrap-server`. */
   admin(tool: string, ...args: ReadonlyArray<string>): Promise<string> {
     return this.run(tool, ["--bootstrap-server", this.bootstrap, ...args])
   }
 
-  /** A tool, or a program given as a source file, that goes on until it is ended. */
+  /** Starts a tool or a Java source file, which runs until it is stopped. */
   start(tool: string, args: ReadonlyArray<string>): Running {
     return background("java", this.#arguments(tool, args))
   }
 
-  /** A tool that must refuse, with a sentence that matches; its exit code is not looked at, since some refuse with 0. */
+  /**
+   * Runs a tool that must print a matching error. The exit code is ignored, because some tools exit with 0 after an
+   * error.
+   */
   async refuses(expected: RegExp, tool: string, ...args: ReadonlyArray<string>): Promise<void> {
     const finished = await this.attempt(tool, ["--bootstrap-server", this.bootstrap, ...args])
     if (!expected.test(`${finished.stdout}\n${finished.stderr}`)) {
@@ -87,7 +92,7 @@ export class JavaTools {
     }
   }
 
-  /** Values in lines through the console producer. */
+  /** Produces one record per line with the console producer. */
   async produce(topic: string, lines: ReadonlyArray<string>, ...args: ReadonlyArray<string>): Promise<void> {
     await this.run(
       "org.apache.kafka.tools.ConsoleProducer",
@@ -103,14 +108,14 @@ export class JavaTools {
   }
 }
 
-/** Rows of a tool's table as cells, its header first. */
+/** Splits a tool's table into rows of cells, with the header first. */
 export const rows = (text: string): ReadonlyArray<ReadonlyArray<string>> =>
   text
     .split("\n")
     .map((line) => line.trim().split(/\s+/))
     .filter((cells) => cells.length > 1)
 
-/** Cells of one column by the header's name, for the rows that hold `key`. */
+/** Returns the cells of the named column, from the rows that contain `key`. */
 export const column = (text: string, name: string, ...key: ReadonlyArray<string>): ReadonlyArray<string> => {
   const all = rows(text)
   const header = all.find((cells) => cells.includes(name))

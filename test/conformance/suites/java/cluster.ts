@@ -1,5 +1,6 @@
 /**
- * What is asked of a cluster: versions, leaders, reassignments, log directories, access control, producers.
+ * Cases for cluster-level tools: API versions, leader elections, reassignments, log directories, ACLs and producer
+ * state.
  */
 import { deepEqual, equal, match } from "node:assert/strict"
 import type { Cases } from "../Suite.ts"
@@ -16,7 +17,7 @@ export const clusterCases = async (cases: Cases, tools: JavaTools): Promise<void
   await tools.admin(TOPIC, "--create", "--topic", "clustered", "--partitions", "2")
   await tools.produce("clustered", ["a", "b", "c"])
 
-  await cases.add("BrokerApiVersionsCommand understands every version that we offer", async () => {
+  await cases.add("BrokerApiVersionsCommand understands every advertised version", async () => {
     const told = await tools.admin("org.apache.kafka.tools.BrokerApiVersionsCommand")
     match(told, /\(id: \d+ rack: null.*\) -> \(/)
     match(told, /Produce\(0\): 0 to \d+ \[usable: \d+\]/)
@@ -53,7 +54,7 @@ export const clusterCases = async (cases: Cases, tools: JavaTools): Promise<void
     equal(shown.brokers[0].logDirs[0].error, null)
   })
 
-  await cases.add("AclCommand is told that there is no authorizer", async () => {
+  await cases.add("AclCommand reports that there is no authorizer", async () => {
     await tools.refuses(/SecurityDisabledException|No Authorizer is configured/, ACL, "--list")
     const rule = ["--allow-principal", "User:alice", "--operation", "Read", "--topic", "clustered"]
     await tools.refuses(/SecurityDisabledException|No Authorizer is configured/, ACL, "--add", ...rule)

@@ -1,19 +1,20 @@
 /**
- * Readers of one topic's committed and uncommitted records, for programs that write in transactions and are killed in their middle.
+ * A read_committed and a read_uncommitted consumer of one topic, for testing programs that are killed in the middle of
+ * a transaction.
  */
 import type { JavaTools } from "./JavaTools.ts"
 
 const CONSUMER = "org.apache.kafka.tools.consumer.ConsoleConsumer"
 
-/** How long a program may take for a step; Java starts slowly on a machine that has other things to do. */
+/** The timeout for one step of a program. Java starts slowly on a busy host. */
 export const STEP_MS_MAX = 150_000
 
 export interface Readers {
-  /** The next committed records, a line each: so many, or what comes before `timeoutMs` without one. */
+  /** Returns the next `count` committed records, one per line, or fewer if none arrives for `timeoutMs`. */
   readonly committed: (count: number, timeoutMs?: number) => Promise<string>
-  /** Resolves when a record was written, whatever becomes of it. */
+  /** Resolves when the record has been written, whether or not it is committed. */
   readonly written: (line: string) => Promise<void>
-  /** Ends the reader of uncommitted records, and resolves with how many it has seen. */
+  /** Stops the read_uncommitted consumer, and resolves with the number of records that it saw. */
   readonly end: () => Promise<number>
 }
 

@@ -12,7 +12,7 @@ export const configCases = async (cases: Cases, tools: JavaTools, brokerId: stri
   const topic = ["--entity-type", "topics", "--entity-name", "configured"]
   await tools.admin("org.apache.kafka.tools.TopicCommand", "--create", "--topic", "configured")
 
-  await cases.add("ConfigCommand alters a topic's configs, and takes them back", async () => {
+  await cases.add("ConfigCommand sets and deletes a topic's configs", async () => {
     await config("--alter", ...topic, "--add-config", "retention.ms=60000,cleanup.policy=[compact,delete]")
     const described = await config("--describe", ...topic)
     match(described, /retention\.ms=60000.*synonyms=\{DYNAMIC_TOPIC_CONFIG:retention\.ms=60000/)
@@ -29,7 +29,7 @@ export const configCases = async (cases: Cases, tools: JavaTools, brokerId: stri
     match(all, /min\.insync\.replicas=1/)
   })
 
-  await cases.add("ConfigCommand refuses what no topic takes", async () => {
+  await cases.add("ConfigCommand rejects invalid topic configs", async () => {
     await tools.refuses(/no\.such/, CONFIG, "--alter", ...topic, "--add-config", "no.such=1")
     await tools.refuses(/retention\.ms/, CONFIG, "--alter", ...topic, "--add-config", "retention.ms=often")
     await tools.refuses(
@@ -54,7 +54,7 @@ const brokerConfigs = async (cases: Cases, tools: JavaTools, brokerId: string): 
   const config = (...args: ReadonlyArray<string>) => tools.admin(CONFIG, ...args)
   const broker = ["--entity-type", "brokers", "--entity-name", brokerId]
   const everyBroker = ["--entity-type", "brokers", "--entity-default"]
-  await cases.add("ConfigCommand alters one broker's configs and all brokers'", async () => {
+  await cases.add("ConfigCommand alters per-broker and cluster-wide configs", async () => {
     await config("--alter", ...broker, "--add-config", "log.retention.ms=7200000")
     match(
       await config("--describe", ...broker),
@@ -70,7 +70,7 @@ const brokerConfigs = async (cases: Cases, tools: JavaTools, brokerId: string): 
     doesNotMatch(await config("--describe", ...everyBroker), /log\.retention\.ms=/)
   })
 
-  await cases.add("ConfigCommand shows every broker config, and refuses read-only ones", async () => {
+  await cases.add("ConfigCommand shows every broker config, and rejects changes to read-only ones", async () => {
     const all = await config("--describe", "--all", ...broker)
     match(all, /num\.partitions=/)
     match(all, /group\.max\.session\.timeout\.ms=1800000/)
@@ -86,7 +86,7 @@ const brokerConfigs = async (cases: Cases, tools: JavaTools, brokerId: string): 
 }
 
 const groupConfigs = async (cases: Cases, tools: JavaTools): Promise<void> => {
-  // A resource that this tool knows from 4.0 on.
+  // The tool supports group configs from 4.0.
   if (!tools.modern) return
   const group = ["--entity-type", "groups", "--entity-name", "tuned"]
   await cases.add("ConfigCommand alters a group's configs", async () => {
@@ -95,7 +95,7 @@ const groupConfigs = async (cases: Cases, tools: JavaTools): Promise<void> => {
     await tools.admin(CONFIG, "--alter", ...group, "--delete-config", "consumer.session.timeout.ms")
     doesNotMatch(await tools.admin(CONFIG, "--describe", ...group), /consumer\.session\.timeout\.ms=50000/)
   })
-  await cases.add("ConfigCommand refuses a group config out of its range", () =>
+  await cases.add("ConfigCommand rejects a group config that is out of range", () =>
     tools.refuses(
       /consumer\.session\.timeout\.ms/,
       CONFIG,
@@ -110,7 +110,7 @@ const groupConfigs = async (cases: Cases, tools: JavaTools): Promise<void> => {
 const quotas = async (cases: Cases, tools: JavaTools): Promise<void> => {
   const user = ["--entity-type", "users", "--entity-name", "alice"]
   const client = ["--entity-type", "clients", "--entity-name", "loader"]
-  await cases.add("ConfigCommand keeps quotas of users, clients and both", async () => {
+  await cases.add("ConfigCommand sets quotas for users, clients and both", async () => {
     await tools.admin(CONFIG, "--alter", ...client, "--add-config", "producer_byte_rate=1048576")
     await tools.admin(CONFIG, "--alter", ...user, ...client, "--add-config", "consumer_byte_rate=2097152")
     match(await tools.admin(CONFIG, "--describe", ...client), /client-id 'loader' are producer_byte_rate=1048576/)
@@ -121,7 +121,7 @@ const quotas = async (cases: Cases, tools: JavaTools): Promise<void> => {
     await tools.admin(CONFIG, "--alter", ...client, "--delete-config", "producer_byte_rate")
     doesNotMatch(await tools.admin(CONFIG, "--describe", ...client), /producer_byte_rate/)
   })
-  await cases.add("ConfigCommand keeps the default quota of clients", async () => {
+  await cases.add("ConfigCommand sets the default client quota", async () => {
     const everyClient = ["--entity-type", "clients", "--entity-default"]
     await tools.admin(CONFIG, "--alter", ...everyClient, "--add-config", "request_percentage=150")
     match(await tools.admin(CONFIG, "--describe", ...everyClient), /the default client-id are request_percentage=150/)

@@ -1,6 +1,6 @@
 /**
- * Kafka Connect with exactly-once sources: a distributed worker copies a file that grows into a topic, and is killed when a part of the
- * lines is committed and the next one is in an open transaction.
+ * Tests Kafka Connect with an exactly-once source. A distributed worker copies a growing file to a topic. It is killed
+ * when one part of the lines is committed and the next part is in an open transaction.
  */
 import { deepEqual, equal } from "node:assert/strict"
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
@@ -12,7 +12,7 @@ import { readers, STEP_MS_MAX } from "./committed.ts"
 import type { JavaTools } from "./JavaTools.ts"
 
 const WORKER = "org.apache.kafka.connect.cli.ConnectDistributed"
-/** Lines that the file grows by at a time. */
+/** The number of lines that are appended to the file at a time. */
 const PART = 3_000
 const PARTS = 3
 
@@ -37,7 +37,7 @@ const workerConfig = (tools: JavaTools, port: number): string => {
   ].join("\n")
 }
 
-/** Asks the worker until it has taken the connector: it answers some time before it is ready. */
+/** Retries until the worker accepts the connector, because the worker responds before it is ready. */
 const configure = async (port: number, config: Readonly<Record<string, string>>): Promise<void> => {
   const deadline = performance.now() + STEP_MS_MAX
   const request = { method: "PUT", headers: { "content-type": "application/json" }, body: JSON.stringify(config) }
@@ -47,15 +47,15 @@ const configure = async (port: number, config: Readonly<Record<string, string>>)
       (error: unknown) => String(error)
     )
     if (told === undefined) return
-    if (performance.now() > deadline) throw new Error(`The worker does not take the connector: ${told}`)
+    if (performance.now() > deadline) throw new Error(`The worker did not accept the connector: ${told}`)
     await new Promise((next) => setTimeout(next, 100))
   }
 }
 
 export const connectCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
-  await cases.add("Kafka Connect copies each line once, killed in the middle of a transaction", async () => {
+  await cases.add("Kafka Connect copies each line exactly once if it is killed during a transaction", async () => {
     if (!tools.has("connect-runtime") || !tools.has("connect-file"))
-      throw new Skip("The folder of jars has no Connect.")
+      throw new Skip("The jar folder does not contain Kafka Connect.")
     const create = ["--create", "--topic", "copied", "--partitions", "1"]
     await tools.admin("org.apache.kafka.tools.TopicCommand", ...create)
     const scratch = mkdtempSync(join(tmpdir(), "chronik-connect-"))
@@ -92,6 +92,6 @@ export const connectCases = async (cases: Cases, tools: JavaTools): Promise<void
       rmSync(scratch, { recursive: true, force: true })
       all = await end()
     }
-    equal(all > PARTS * PART, true, `${all} lines were written, with those of aborted transactions`)
+    equal(all > PARTS * PART, true, `${all} lines were written, including those of aborted transactions`)
   })
 }

@@ -18,7 +18,7 @@ export const groupCases = async (cases: Cases, tools: JavaTools): Promise<void> 
   await deletions(cases, tools)
 }
 
-/** Consumes everything in a group and leaves it. */
+/** Consumes `count` records in a group, and then leaves the group. */
 export const consume = (
   tools: JavaTools,
   topic: string,
@@ -43,7 +43,7 @@ export const consume = (
 const committed = async (tools: JavaTools, group: string, topic: string): Promise<string | undefined> =>
   column(await tools.admin(GROUP, "--describe", "--group", group, "--offsets"), "CURRENT-OFFSET", group, topic)[0]
 
-/** What the command shows of a group while it has a member, and after that. */
+/** Checks the command's output for a group while it has a member, and after the member has left. */
 export const aLife = async (cases: Cases, tools: JavaTools, protocol: "classic" | "consumer"): Promise<void> => {
   const group = `lived-${protocol}`
   const command = (...args: ReadonlyArray<string>) => tools.admin(GROUP, ...args, "--group", group)
@@ -111,7 +111,7 @@ export const aLife = async (cases: Cases, tools: JavaTools, protocol: "classic" 
   )
 }
 
-/** New offsets of a plan; 3.9 prints its whole table on one line. */
+/** Returns the new offsets in a reset plan. 3.9 prints the whole table on one line. */
 const planned = (text: string, group: string): ReadonlyArray<string> =>
   [...text.matchAll(new RegExp(`${group}\\s+grouped\\s+0\\s+(\\d+)`, "g"))].map((found) => found[1]!)
 
@@ -153,7 +153,7 @@ const deletions = async (cases: Cases, tools: JavaTools): Promise<void> => {
     match(deleted, /grouped\s+0\s+Successful/)
     equal(await committed(tools, "forgetful", "grouped").catch(() => undefined), undefined)
   })
-  await cases.add("ConsumerGroupCommand deletes groups, and says which there are not", async () => {
+  await cases.add("ConsumerGroupCommand deletes groups, and reports unknown groups", async () => {
     await consume(tools, "grouped", "doomed", 10)
     match(
       await tools.admin(GROUP, "--delete", "--group", "doomed"),

@@ -1,6 +1,6 @@
 /**
- * What operators do to a cluster of three with Apache Kafka's own tools: move replicas and leaders, look at quorum, features and
- * directories, compare replicas.
+ * Cases that operate a three-node cluster with Apache Kafka's tools: reassignments, elections, the quorum, features,
+ * log directories and replica verification.
  */
 import { deepEqual, equal, match } from "node:assert/strict"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
@@ -20,7 +20,7 @@ const FEATURES = "org.apache.kafka.tools.FeatureCommand"
 const OFFSETS = "org.apache.kafka.tools.GetOffsetShell"
 const SETTLED_MS_MAX = 60_000
 
-/** A file for the tools that take their orders in one. */
+/** Writes a temporary JSON file, for tools that read their input from one. */
 const withJson = async <A>(value: unknown, use: (path: string) => Promise<A>): Promise<A> => {
   const directory = mkdtempSync(join(tmpdir(), "chronik-tools-"))
   const path = join(directory, "orders.json")
@@ -34,13 +34,13 @@ const withJson = async <A>(value: unknown, use: (path: string) => Promise<A>): P
 
 const everythingOf = ({ stdout, stderr }: Finished): string => `${stdout}\n${stderr}`
 
-/** Asks again until the answer fits: a tool that has given an order does not wait for its end. */
+/** Polls until the output matches, because the tools do not wait for their operations to complete. */
 const until = async (expected: RegExp, ask: () => Promise<string>): Promise<string> => {
   const deadline = performance.now() + SETTLED_MS_MAX
   for (;;) {
     const told = await ask()
     if (expected.test(told)) return told
-    if (performance.now() > deadline) throw new Error(`not ${expected} within ${SETTLED_MS_MAX} ms:\n${told}`)
+    if (performance.now() > deadline) throw new Error(`no match for ${expected} within ${SETTLED_MS_MAX} ms:\n${told}`)
   }
 }
 
@@ -64,26 +64,33 @@ export const nodesCases = async (cases: Cases, tools: JavaTools): Promise<void> 
 }
 
 const reassignments = async (cases: Cases, tools: JavaTools, describe: () => Promise<string>): Promise<void> => {
-  await cases.add("ReassignPartitionsCommand plans, moves, verifies and lifts its throttle", async () => {
-    const planned = await withJson({ version: 1, topics: [{ topic: "moved" }] }, (path) =>
-      tools.admin(REASSIGN, "--generate", "--broker-list", "1,2,3", "--topics-to-move-json-file", path)
-    )
-    match(planned, /Proposed partition reassignment configuration\s+\{"version":1/)
-    const partitions = [0, 1].map((partition) => ({ topic: "moved", partition, replicas: partition ? [3, 2] : [2, 3] }))
-    await withJson({ version: 1, partitions }, async (path) => {
-      const plan = ["--reassignment-json-file", path]
-      match(
-        await tools.admin(REASSIGN, "--execute", ...plan, "--throttle", "50000000"),
-        /Successfully started partition reassignments for moved-0,moved-1/
+  await cases.add(
+    "ReassignPartitionsCommand generates, executes and verifies a plan, and removes its throttle",
+    async () => {
+      const planned = await withJson({ version: 1, topics: [{ topic: "moved" }] }, (path) =>
+        tools.admin(REASSIGN, "--generate", "--broker-list", "1,2,3", "--topics-to-move-json-file", path)
       )
-      await until(/moved-0 is completed[\s\S]*moved-1 is completed/, () => tools.admin(REASSIGN, "--verify", ...plan))
-    })
-    deepEqual(replicasOf(await describe()), ["2,3", "3,2"])
-    match(await tools.admin(OFFSETS, "--topic", "moved", "--time", "-1"), /moved:0:\d[\s\S]*moved:1:\d/)
-  })
+      match(planned, /Proposed partition reassignment configuration\s+\{"version":1/)
+      const partitions = [0, 1].map((partition) => ({
+        topic: "moved",
+        partition,
+        replicas: partition ? [3, 2] : [2, 3]
+      }))
+      await withJson({ version: 1, partitions }, async (path) => {
+        const plan = ["--reassignment-json-file", path]
+        match(
+          await tools.admin(REASSIGN, "--execute", ...plan, "--throttle", "50000000"),
+          /Successfully started partition reassignments for moved-0,moved-1/
+        )
+        await until(/moved-0 is completed[\s\S]*moved-1 is completed/, () => tools.admin(REASSIGN, "--verify", ...plan))
+      })
+      deepEqual(replicasOf(await describe()), ["2,3", "3,2"])
+      match(await tools.admin(OFFSETS, "--topic", "moved", "--time", "-1"), /moved:0:\d[\s\S]*moved:1:\d/)
+    }
+  )
 
   await cases.add(
-    "ReassignPartitionsCommand refuses unknown brokers and partitions, and finds nothing to cancel",
+    "ReassignPartitionsCommand rejects unknown brokers and partitions, and finds nothing to cancel",
     async () => {
       const plan = (replicas: ReadonlyArray<number>, partition = 0) => ({
         version: 1,
@@ -112,7 +119,7 @@ const reassignments = async (cases: Cases, tools: JavaTools, describe: () => Pro
 }
 
 const elections = async (cases: Cases, tools: JavaTools, describe: () => Promise<string>): Promise<void> => {
-  await cases.add("LeaderElectionCommand lets the preferred replicas lead", async () => {
+  await cases.add("LeaderElectionCommand elects the preferred replicas", async () => {
     const told = await tools.admin(ELECTION, "--election-type", "preferred", "--all-topic-partitions")
     equal(/error/i.test(told), false, told)
     const described = await until(/Partition: 0\s+Leader: 2[\s\S]*Partition: 1\s+Leader: 3/, describe)
@@ -145,15 +152,18 @@ const state = async (cases: Cases, tools: JavaTools): Promise<void> => {
     match(await tools.admin(QUORUM, "describe", "--replication"), /Leader\s*\n[\s\S]*Follower/)
   })
 
-  await cases.add("MetadataQuorumCommand takes a vote from a node and gives it back", () => voters(tools))
+  await cases.add("MetadataQuorumCommand removes a voter and adds it again", () => voters(tools))
 
-  await cases.add("ClusterTool tells the cluster's id and endpoints, and refuses to forget a live broker", async () => {
+  await cases.add("ClusterTool shows the cluster id and endpoints, and cannot unregister a live broker", async () => {
     const told = (command: string, ...args: ReadonlyArray<string>) =>
       tools.attempt(CLUSTER, [command, "--bootstrap-server", tools.bootstrap, ...args]).then(everythingOf)
     match(await told("cluster-id"), /Cluster ID: [\w-]{22}/)
     if (tools.modern) match(await told("list-endpoints"), /127\.0\.0\.1\s+\d+/)
-    // Those of 3.9 show no sentence of a broker's.
-    match(await told("unregister", "--id", "2"), tools.modern ? /Node 2 is alive/ : /InvalidRequestException/)
+    // The 3.9 tool does not print the broker's error message.
+    match(
+      await told("unregister", "--id", "2"),
+      tools.modern ? /Node 2 is up\. Stop it first/ : /InvalidRequestException/
+    )
     match(await told("unregister", "--id", "9"), /BrokerIdNotRegistered|not registered/)
   })
 
@@ -168,8 +178,8 @@ const state = async (cases: Cases, tools: JavaTools): Promise<void> => {
     )
   })
 
-  await cases.add("ReplicaVerificationTool finds the replicas alike", async () => {
-    if (tools.modern) throw new Skip("Apache Kafka 4 has no such tool any more.")
+  await cases.add("ReplicaVerificationTool finds the replicas in sync", async () => {
+    if (tools.modern) throw new Skip("Apache Kafka 4 no longer has this tool.")
     const checking = tools.start("org.apache.kafka.tools.ReplicaVerificationTool", [
       ...["--broker-list", tools.bootstrap, "--topics-include", "moved", "--report-interval-ms", "1000", "--time", "-2"]
     ])
@@ -178,7 +188,10 @@ const state = async (cases: Cases, tools: JavaTools): Promise<void> => {
   })
 }
 
-/** As operators do it: a voter is named with its directory, and the new one's id and directory are read from its own files. */
+/**
+ * Removes and adds a voter as an operator would. Removal takes the voter's directory id, and adding reads the node id
+ * and directory id from the node's files.
+ */
 const voters = async (tools: JavaTools): Promise<void> => {
   const shown = await tools.admin(QUORUM, "describe", "--replication")
   const [, node, directoryId] = /^(\d)\s+(\S{22})\s.*Follower/m.exec(shown) ?? []

@@ -1,5 +1,6 @@
 /**
- * Records through Java producers and consumers: console, verifiable, performance, end-to-end and compatibility tools.
+ * Cases for the Java producer and consumer, through the console, verifiable, performance, end-to-end and compatibility
+ * tools.
  */
 import { deepEqual, equal, match } from "node:assert/strict"
 import type { Cases } from "../Suite.ts"
@@ -16,7 +17,7 @@ export const recordCases = async (cases: Cases, tools: JavaTools): Promise<void>
   await consoleCases(cases, tools)
   await verifiableCases(cases, tools)
   await performanceCases(cases, tools)
-  await cases.add("ClientCompatibilityTest finds everything that it looks for", async () => {
+  await cases.add("ClientCompatibilityTest finds every feature that it checks", async () => {
     const yes = (name: string) => [`--${name}`, "true"]
     await tools.admin(TOPIC, "--create", "--topic", "compatible", "--partitions", "1")
     const told = await tools.run("org.apache.kafka.tools.ClientCompatibilityTest", [
@@ -36,7 +37,7 @@ export const recordCases = async (cases: Cases, tools: JavaTools): Promise<void>
 const consoleCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
   const reader = (name: string) => (tools.modern ? ["--reader-property", name] : ["--property", name])
   const shown = (name: string) => (tools.modern ? ["--formatter-property", name] : ["--property", name])
-  await cases.add("ConsoleProducer and ConsoleConsumer carry keys, headers and empty values", async () => {
+  await cases.add("ConsoleProducer and ConsoleConsumer round-trip keys, headers and empty values", async () => {
     await tools.admin(TOPIC, "--create", "--topic", "spoken", "--partitions", "1")
     const input = ["h1:one,h2:two\tkey\tvalue", "h1:three\tother\t"]
     await tools.produce("spoken", input, ...reader("parse.key=true"), ...reader("parse.headers=true"))
@@ -50,7 +51,7 @@ const consoleCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
     ])
   })
   for (const codec of ["gzip", "snappy", "lz4", "zstd"]) {
-    await cases.add(`ConsoleProducer and ConsoleConsumer carry records with ${codec}`, async () => {
+    await cases.add(`ConsoleProducer and ConsoleConsumer round-trip records with ${codec}`, async () => {
       const topic = `spoken-${codec}`
       await tools.admin(TOPIC, "--create", "--topic", topic, "--partitions", "1")
       await tools.produce(topic, lines(200), "--compression-codec", codec)
@@ -58,7 +59,7 @@ const consoleCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
       deepEqual(printed(await tools.admin(CONSUMER, "--topic", topic, ...partition)), lines(200).slice(100))
     })
   }
-  await cases.add("ConsoleConsumer goes on where its group left off", async () => {
+  await cases.add("ConsoleConsumer resumes from its group's offsets", async () => {
     await tools.admin(TOPIC, "--create", "--topic", "continued", "--partitions", "1")
     await tools.produce("continued", lines(5))
     deepEqual(printed(await consume(tools, "continued", "patient", 5)), lines(5))
@@ -108,7 +109,7 @@ const verifiableCases = async (cases: Cases, tools: JavaTools): Promise<void> =>
 }
 
 const performanceCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
-  await cases.add("ProducerPerformance sends, ConsumerPerformance receives as many", async () => {
+  await cases.add("ConsumerPerformance receives all records that ProducerPerformance sends", async () => {
     const sent = await tools.run("org.apache.kafka.tools.ProducerPerformance", [
       ...["--topic", "measured", "--num-records", "20000", "--record-size", "100", "--throughput", "-1"],
       ...["--producer-props", `bootstrap.servers=${tools.bootstrap}`, "acks=all"]

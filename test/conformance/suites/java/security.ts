@@ -1,6 +1,6 @@
 /**
- * AclCommand, and ConfigCommand for users: who may do what, and how they prove who they are. The broker has an authorizer, whose super
- * user is everybody who connects here.
+ * Cases for AclCommand, and for SCRAM credentials with ConfigCommand. The broker has an authorizer, and the tools
+ * connect as a super user.
  */
 import { doesNotMatch, match } from "node:assert/strict"
 import type { Cases } from "../Suite.ts"
@@ -32,7 +32,7 @@ export const securityCases = async (cases: Cases, tools: JavaTools): Promise<voi
     doesNotMatch(await acl("--list"), /User:alice/)
   })
 
-  await cases.add("AclCommand knows producers and consumers, and prefixes", async () => {
+  await cases.add("AclCommand supports --producer, --consumer and prefixed patterns", async () => {
     const prefixed = ["--topic", "pay-", "--resource-pattern-type", "prefixed"]
     await acl("--add", "--allow-principal", "User:writer", "--producer", ...prefixed)
     await acl("--add", "--allow-principal", "User:reader", "--consumer", "--topic", "pay-in", "--group", "billing")
@@ -42,18 +42,15 @@ export const securityCases = async (cases: Cases, tools: JavaTools): Promise<voi
     match(await acl("--list", "--principal", "User:reader"), /resourceType=GROUP, name=billing/)
   })
 
-  await cases.add(
-    "ConfigCommand gives users passwords for SCRAM, shows that they have them, and takes them",
-    async () => {
-      const user = ["--entity-type", "users", "--entity-name", "alice"]
-      const password = "SCRAM-SHA-256=[iterations=8192,password=secret],SCRAM-SHA-512=[password=secret]"
-      await tools.admin(CONFIG, "--alter", ...user, "--add-config", password)
-      const described = await tools.admin(CONFIG, "--describe", ...user)
-      match(described, /SCRAM-SHA-256=iterations=8192/)
-      match(described, /SCRAM-SHA-512=iterations=4096/)
-      await tools.admin(CONFIG, "--alter", ...user, "--delete-config", "SCRAM-SHA-256")
-      doesNotMatch(await tools.admin(CONFIG, "--describe", ...user), /SCRAM-SHA-256/)
-      await tools.refuses(/does not exist/, CONFIG, "--alter", ...user, "--delete-config", "SCRAM-SHA-256")
-    }
-  )
+  await cases.add("ConfigCommand adds, describes and deletes SCRAM credentials", async () => {
+    const user = ["--entity-type", "users", "--entity-name", "alice"]
+    const password = "SCRAM-SHA-256=[iterations=8192,password=secret],SCRAM-SHA-512=[password=secret]"
+    await tools.admin(CONFIG, "--alter", ...user, "--add-config", password)
+    const described = await tools.admin(CONFIG, "--describe", ...user)
+    match(described, /SCRAM-SHA-256=iterations=8192/)
+    match(described, /SCRAM-SHA-512=iterations=4096/)
+    await tools.admin(CONFIG, "--alter", ...user, "--delete-config", "SCRAM-SHA-256")
+    doesNotMatch(await tools.admin(CONFIG, "--describe", ...user), /SCRAM-SHA-256/)
+    await tools.refuses(/does not exist/, CONFIG, "--alter", ...user, "--delete-config", "SCRAM-SHA-256")
+  })
 }

@@ -1,7 +1,7 @@
 /**
- * DumpLogSegments on our files: batches, indexes, and the records of __consumer_offsets.
+ * Runs DumpLogSegments on chronik-effect's files: batches, indexes, and the records of __consumer_offsets.
  *
- * Batches reach a partition's files when a segment of the write-ahead log is full, so enough is written to fill one.
+ * Batches are flushed to a partition's files when a WAL segment is full, so the cases write enough to fill one.
  */
 import { equal, match } from "node:assert/strict"
 import { readdirSync, statSync } from "node:fs"
@@ -17,7 +17,7 @@ const PARTITIONS = 100
 const COMMITS = 100
 const SETTLED_MS_MAX = 60_000
 
-/** Commits of a group without members, enough for its partition to be worth files of its own. */
+/** Commits enough offsets for a group without members that its partition is flushed to segment files. */
 const commitOffsets = async (bootstrap: string): Promise<void> => {
   using peer = await Peer.connect(Number(bootstrap.split(",")[0]!.split(":")[1]))
   await peer.call(FindCoordinatorApi, 4, { keyType: 0, coordinatorKeys: ["dumped"] })
@@ -30,11 +30,11 @@ const commitOffsets = async (bootstrap: string): Promise<void> => {
     const request = { groupId: "dumped", generationIdOrMemberEpoch: -1, topics: [{ name: "offsets", partitions }] }
     const answer = await peer.call(OffsetCommitApi, 8, request)
     const codes = new Set(answer.topics.flatMap((topic) => topic.partitions.map((partition) => partition.errorCode)))
-    equal([...codes].join(), "0", "the codes of a commit")
+    equal([...codes].join(), "0", "the error codes of a commit")
   }
 }
 
-/** The log files of a topic that hold data. */
+/** Returns a topic's non-empty log files. */
 const logFiles = (dataDir: string, topic: string): ReadonlyArray<string> =>
   readdirSync(join(dataDir, "topics"))
     .filter((name) => name.startsWith(`${topic}-`))
@@ -51,7 +51,7 @@ const settled = async (dataDir: string, topic: string): Promise<string> => {
   }
 }
 
-/** Batches from the file's beginning on, each valid and where the last one ended. Answers their sizes. */
+/** Checks that the dumped batches are valid and contiguous from offset 0. Returns their sizes. */
 const batchesTold = (told: string): ReadonlyArray<number> => {
   match(told, /Log starting offset: 0/)
   let next = 0
@@ -69,9 +69,9 @@ const batchesTold = (told: string): ReadonlyArray<number> => {
   return sizes
 }
 
-/** Those of 256 KiB and more are in the files at once. */
+/** Batches of 256 KiB or more are written directly to the segment files. */
 const largeBatchCase = (cases: Cases, tools: JavaTools, dataDir: string) =>
-  cases.add("DumpLogSegments reads the files that large batches go to", async () => {
+  cases.add("DumpLogSegments reads directly written batches", async () => {
     await tools.admin("org.apache.kafka.tools.TopicCommand", "--create", "--topic", "large", "--partitions", "1")
     await tools.run("org.apache.kafka.tools.ProducerPerformance", [
       ...["--topic", "large", "--num-records", "20000", "--record-size", "1000", "--throughput", "-1"],
@@ -94,14 +94,14 @@ export const segmentCases = async (cases: Cases, tools: JavaTools, broker: Broke
     ...["--producer-props", `bootstrap.servers=${tools.bootstrap}`, "acks=all", "compression.type=none"]
   ])
 
-  await cases.add("DumpLogSegments reads our segment files, batch by batch", async () => {
+  await cases.add("DumpLogSegments reads the segment files, batch by batch", async () => {
     const told = await tools.run(DUMP, ["--files", await settled(dataDir, "dumped")])
     equal(batchesTold(told).length > 100, true, told.slice(0, 2000))
   })
 
   await largeBatchCase(cases, tools, dataDir)
 
-  await cases.add("DumpLogSegments finds our indexes sane", async () => {
+  await cases.add("DumpLogSegments passes its sanity check on the indexes", async () => {
     const log = await settled(dataDir, "dumped")
     for (const kind of ["index", "timeindex"]) {
       const file = log.replace(/log$/, kind)
@@ -113,7 +113,7 @@ export const segmentCases = async (cases: Cases, tools: JavaTools, broker: Broke
     }
   })
 
-  await cases.add("DumpLogSegments decodes our __consumer_offsets", async () => {
+  await cases.add("DumpLogSegments decodes __consumer_offsets", async () => {
     const told = await tools.run(DUMP, ["--offsets-decoder", "--files", await settled(dataDir, "__consumer_offsets")])
     match(told, /"group":"dumped","topic":"offsets","partition":99/)
     match(told, new RegExp(`"offset":${COMMITS},.*"metadata":"round ${COMMITS}"`))

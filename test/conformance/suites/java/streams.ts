@@ -1,9 +1,10 @@
 /**
- * Kafka Streams with `exactly_once_v2`: words are counted by a program that is killed twice, each time when a part of them is committed
- * and the next one is in open transactions.
+ * Tests Kafka Streams with `exactly_once_v2`. A word count program is killed twice, each time when one part of the
+ * words is committed and the next part is in open transactions.
  *
- * The second start finds its state directory and fences the producers of the first; the third finds none, restores the state from its
- * changelog, and waits until the transactions that its predecessor left open have timed out.
+ * The second run finds its state directory and fences the producers of the first run. The third run has no state
+ * directory, restores the state from its changelog, and waits until the open transactions of the second run have timed
+ * out.
  */
 import { deepEqual, equal } from "node:assert/strict"
 import { mkdtempSync, rmSync } from "node:fs"
@@ -18,16 +19,16 @@ const PROGRAM = join(import.meta.dirname, "programs", "WordCount.java")
 const LINES = 5_000
 const WORDS_A_LINE = 4
 const WORDS = LINES * WORDS_A_LINE
-/** The lines come in four parts. */
+/** The lines are produced in four parts. */
 const PART = WORDS / 4
 const VOCABULARY = 37
 
-/** Lines of a few words, each word as often as the others, give or take one. */
+/** Lines of a few words. All words occur equally often, give or take one. */
 const lines = Array.from({ length: LINES }, (_, line) =>
   Array.from({ length: WORDS_A_LINE }, (_, at) => `word${(line * WORDS_A_LINE + at) % VOCABULARY}`).join(" ")
 )
 
-/** From 1 to how often each word was said: what a reader of committed records must see of it, in this order. */
+/** Returns the counts that a read_committed consumer must see for each word, in order: 1 up to the word's total. */
 const expected = (): ReadonlyMap<string, ReadonlyArray<number>> => {
   const counts = new Map<string, Array<number>>()
   for (const word of lines.flatMap((line) => line.split(" "))) {
@@ -50,8 +51,8 @@ const countsOf = (printed: string): ReadonlyMap<string, ReadonlyArray<number>> =
 }
 
 export const streamsCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
-  await cases.add("Kafka Streams counts each word once, killed twice in the middle of transactions", async () => {
-    if (!tools.has("kafka-streams")) throw new Skip("The folder of jars has no kafka-streams.")
+  await cases.add("Kafka Streams counts each word exactly once if it is killed twice during transactions", async () => {
+    if (!tools.has("kafka-streams")) throw new Skip("The jar folder does not contain kafka-streams.")
     for (const topic of ["lines", "counts"]) await tools.admin(TOPIC, "--create", "--topic", topic, "--partitions", "4")
     const say = (part: number) => tools.produce("lines", lines.slice((part * LINES) / 4, ((part + 1) * LINES) / 4))
     const scratch = mkdtempSync(join(tmpdir(), "chronik-streams-"))
@@ -67,7 +68,7 @@ export const streamsCases = async (cases: Cases, tools: JavaTools): Promise<void
         try {
           heard += await committed(PART)
           await say(next)
-          // In the middle of the part, and not committed before the next two seconds are over.
+          // This record is in the middle of the part, and is not committed for another two seconds.
           await written(`word0\t${Math.floor(((next + 0.5) * PART) / VOCABULARY)}`)
         } finally {
           await killed.end("SIGKILL")
@@ -82,6 +83,6 @@ export const streamsCases = async (cases: Cases, tools: JavaTools): Promise<void
       rmSync(scratch, { recursive: true, force: true })
       all = await end()
     }
-    equal(all > WORDS, true, `${all} counts were written, with those of aborted transactions`)
+    equal(all > WORDS, true, `${all} counts were written, including those of aborted transactions`)
   })
 }

@@ -13,7 +13,7 @@ const TOPIC = "org.apache.kafka.tools.TopicCommand"
 export const topicCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
   const topic = (...args: ReadonlyArray<string>) => tools.admin(TOPIC, ...args)
 
-  await cases.add("TopicCommand creates with partitions and configs, and describes them", async () => {
+  await cases.add("TopicCommand creates a topic with partitions and configs, and describes it", async () => {
     const created = await topic("--create", "--topic", "made", "--partitions", "3", "--config", "retention.ms=3600000")
     match(created, /Created topic made/)
     const described = await topic("--describe", "--topic", "made")
@@ -25,7 +25,7 @@ export const topicCases = async (cases: Cases, tools: JavaTools): Promise<void> 
     match(described, /TopicId: [\w-]{22}/)
   })
 
-  await cases.add("TopicCommand lists, and refuses what is wrong", async () => {
+  await cases.add("TopicCommand lists topics, and rejects invalid commands", async () => {
     const listed = (await topic("--list")).split("\n")
     deepEqual(listed.includes("made"), true)
     await tools.refuses(/already exists/, TOPIC, "--create", "--topic", "made")
@@ -44,7 +44,7 @@ export const topicCases = async (cases: Cases, tools: JavaTools): Promise<void> 
     )
   })
 
-  await cases.add("TopicCommand adds partitions, never takes some away", async () => {
+  await cases.add("TopicCommand adds partitions, but cannot remove any", async () => {
     await topic("--alter", "--topic", "made", "--partitions", "5")
     match(await topic("--describe", "--topic", "made"), /PartitionCount: 5/)
     await tools.refuses(
@@ -63,7 +63,7 @@ export const topicCases = async (cases: Cases, tools: JavaTools): Promise<void> 
     deepEqual((await topic("--describe", "--under-replicated-partitions")).trim(), "")
   })
 
-  await cases.add("TopicCommand deletes", async () => {
+  await cases.add("TopicCommand deletes a topic", async () => {
     await topic("--delete", "--topic", "made")
     deepEqual((await topic("--list")).split("\n").includes("made"), false)
     await tools.refuses(/Topic '(Optional\[)?made\]?' does not exist/, TOPIC, "--delete", "--topic", "made")
@@ -72,7 +72,7 @@ export const topicCases = async (cases: Cases, tools: JavaTools): Promise<void> 
 }
 
 const offsetCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
-  await cases.add("GetOffsetShell shows first, last and timed offsets", async () => {
+  await cases.add("GetOffsetShell shows the earliest and latest offsets, and offsets by time", async () => {
     await tools.admin(TOPIC, "--create", "--topic", "counted", "--partitions", "1")
     await tools.produce("counted", ["a", "b", "c"])
     const offsets = async (time: string) =>
@@ -84,7 +84,7 @@ const offsetCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
     deepEqual(await offsets("earliest-local"), "counted:0:0")
   })
 
-  await cases.add("DeleteRecordsCommand moves the log's start", async () => {
+  await cases.add("DeleteRecordsCommand advances the log start offset", async () => {
     const directory = mkdtempSync(join(tmpdir(), "chronik-delete-"))
     const file = join(directory, "offsets.json")
     writeFileSync(file, JSON.stringify({ version: 1, partitions: [{ topic: "counted", partition: 0, offset: 2 }] }))

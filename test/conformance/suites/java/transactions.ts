@@ -1,6 +1,6 @@
 /**
- * Transactions of Java's producer: of the first generation in 3.9, where it tells the coordinator of its partitions, and of the second in
- * 4.3, where each end raises its epoch.
+ * Cases for the Java producer's transactions. 3.9 uses transactions v1, in which the producer adds its partitions
+ * explicitly. 4.3 uses transactions v2 (KIP-890), in which each commit or abort bumps the epoch.
  */
 import { equal, match } from "node:assert/strict"
 import type { Cases } from "../Suite.ts"
@@ -12,7 +12,7 @@ const RECORDS = 3_000
 
 export const transactionCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
   await cases.add(
-    "ProducerPerformance writes in transactions, and a reader of committed records gets all of them",
+    "ProducerPerformance writes in transactions, and a read_committed consumer gets all records",
     async () => {
       await tools.admin(TOPIC, "--create", "--topic", "booked", "--partitions", "3")
       const sent = await tools.run("org.apache.kafka.tools.ProducerPerformance", [
@@ -29,12 +29,15 @@ export const transactionCases = async (cases: Cases, tools: JavaTools): Promise<
       equal(read.trimEnd().split("\n").length, RECORDS)
     }
   )
-  await cases.add("TransactionsCommand lists and describes transactional ids, and finds none that hangs", async () => {
-    match(await tools.admin(TRANSACTIONS, "list"), /teller\s+\t?\d+\s+\t?\d+\s+\t?CompleteCommit/)
-    const described = await tools.admin(TRANSACTIONS, "describe", "--transactional-id", "teller")
-    const epoch = Number(/teller\s+\d+\s+(\d+)\s+CompleteCommit/.exec(described)?.[1])
-    equal(epoch > 0, tools.modern, described)
-    const hanging = await tools.admin(TRANSACTIONS, "find-hanging", "--topic", "booked")
-    equal(hanging.trimEnd().split("\n").length, 1, hanging)
-  })
+  await cases.add(
+    "TransactionsCommand lists and describes transactional ids, and finds no hanging transaction",
+    async () => {
+      match(await tools.admin(TRANSACTIONS, "list"), /teller\s+\t?\d+\s+\t?\d+\s+\t?CompleteCommit/)
+      const described = await tools.admin(TRANSACTIONS, "describe", "--transactional-id", "teller")
+      const epoch = Number(/teller\s+\d+\s+(\d+)\s+CompleteCommit/.exec(described)?.[1])
+      equal(epoch > 0, tools.modern, described)
+      const hanging = await tools.admin(TRANSACTIONS, "find-hanging", "--topic", "booked")
+      equal(hanging.trimEnd().split("\n").length, 1, hanging)
+    }
+  )
 }

@@ -1,5 +1,5 @@
 /**
- * @confluentinc/kafka-javascript, its addon built from source against the librdkafka of the other suite.
+ * The suite for @confluentinc/kafka-javascript. Its addon is built from source against the librdkafka suite's library.
  */
 import { existsSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
@@ -10,7 +10,10 @@ import { Cases, type Context, type Suite } from "../Suite.ts"
 
 const home = (context: Context): string => folder(context.cache, "javascript")
 
-/** Where the headers of the running Node are: beside its binary, as installers and the npm packages of Node put them. */
+/**
+ * Returns the directory with the headers of the running Node.js. Installers and Node's npm packages put them next to
+ * the binary.
+ */
 const headers = (): string | undefined => {
   const root = resolve(process.execPath, "../..")
   return existsSync(join(root, "include", "node", "node.h")) ? root : undefined
@@ -21,12 +24,12 @@ const prepare = async (context: Context): Promise<string | undefined> => {
   if (existsSync(mark)) return undefined
   const nodeDirectory = headers()
   if (nodeDirectory === undefined)
-    return `The addon is built from source, and ${process.execPath} has no headers beside it.`
+    return `Cannot build the addon from source: there are no headers next to ${process.execPath}.`
   if (!installed("npm", "--version")) return "npm is not installed."
   const lacking = await buildLibrdkafka(context)
   if (lacking !== undefined) return lacking
   const library = await installLibrdkafka(context)
-  context.say("  building the addon of @confluentinc/kafka-javascript (once, some minutes)")
+  context.say("  building the addon of @confluentinc/kafka-javascript (first run only, takes a few minutes)")
   writeFileSync(join(home(context), "package.json"), `{ "private": true }\n`)
   const built = await run("nice", ["npm", "install", "--no-audit", "--no-fund", "--foreground-scripts", PACKAGE], {
     cwd: home(context),

@@ -1,8 +1,9 @@
 /**
- * @confluentinc/kafka-javascript: its promises, its node-rdkafka interface and its admin client, on librdkafka 2.15.1.
- * Usage: confluent.mjs HOST:PORT, with the package to be found from the working directory.
+ * Tests @confluentinc/kafka-javascript on librdkafka 2.15.1: its promise API, its node-rdkafka API and its admin
+ * client.
+ * Usage: confluent.mjs HOST:PORT. The package must be resolvable from the working directory.
  *
- * Tells a line a case, as External.ts reads them.
+ * Prints one line per case, which External.ts parses.
  */
 import { deepEqual, equal } from "node:assert/strict"
 import { randomBytes } from "node:crypto"
@@ -20,7 +21,7 @@ const name = (prefix) => `${prefix}-${randomBytes(6).toString("hex")}`
 const within = (promise, what) => {
   let timer
   const late = new Promise((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`${what}: not within ${LIMIT_MS} ms`)), LIMIT_MS)
+    timer = setTimeout(() => reject(new Error(`${what}: timed out after ${LIMIT_MS} ms`)), LIMIT_MS)
   })
   return Promise.race([promise, late]).finally(() => clearTimeout(timer))
 }
@@ -137,7 +138,7 @@ const records = async () => {
   })
 }
 
-/** The interface of node-rdkafka. */
+/** Tests the node-rdkafka API. */
 const callbacks = async () => {
   const topic = await newTopic("cj-callbacks")
   const producer = new confluent.Producer({ "bootstrap.servers": bootstrap, dr_cb: true })
@@ -156,14 +157,14 @@ const callbacks = async () => {
 
 const TRANSACTION_MS_MAX = 30_000
 
-/** A producer that is ready for transactions. */
+/** Returns a connected transactional producer. */
 const teller = async (transactionalId) => {
   const producer = kafka.producer({ kafkaJS: { transactionalId, transactionTimeout: TRANSACTION_MS_MAX } })
   await producer.connect()
   return producer
 }
 
-/** The first values of a topic, without a commit. */
+/** Returns the first `count` values of a topic, without committing offsets. */
 const heard = async (topic, count, readUncommitted) => {
   const consumer = kafka.consumer({
     kafkaJS: { groupId: name("g"), fromBeginning: true, autoCommit: false, readUncommitted }
@@ -224,14 +225,14 @@ const younger = async () => {
 const CASES = [
   ["round-trips records with none", roundTrip(undefined)],
   ...["gzip", "snappy", "lz4", "zstd"].map((codec) => [`round-trips records with ${codec}`, roundTrip(codec)]),
-  ["goes on from committed offsets, classic protocol", continues("classic")],
-  ["goes on from committed offsets, consumer protocol", continues("consumer")],
+  ["resumes from committed offsets, classic protocol", continues("classic")],
+  ["resumes from committed offsets, consumer protocol", continues("consumer")],
   ["creates, describes and deletes topics", topics],
   ["lists, describes and deletes groups", groups],
   ["deletes records", records],
-  ["produces through the interface of node-rdkafka", callbacks],
+  ["produces through the node-rdkafka API", callbacks],
   ["commits records and offsets together, and aborts them together", together],
-  ["is refused when a younger producer has its transactional id", younger]
+  ["is fenced by a newer producer with the same transactional id", younger]
 ]
 
 const only = (process.env.CASES ?? "").split("\n")
@@ -242,7 +243,7 @@ for (const [title, body] of CASES.filter(([name]) => only.some((part) => name.in
     await body()
   } catch (error) {
     const reason = String(error?.message ?? error).replace(/\s+/g, " ")
-    // A codec that librdkafka was built without says nothing about a broker.
+    // A codec that is missing from the librdkafka build is not a broker failure.
     verdict = `${/not available at build time/.test(reason) ? "skip" : "not ok"} ${title}: ${reason}`
   }
   process.stdout.write(`${verdict}\t${((performance.now() - started) / 1000).toFixed(1)}\n`)

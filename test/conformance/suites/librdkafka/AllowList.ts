@@ -1,8 +1,9 @@
 /**
- * Which of librdkafka's tests must pass, as data: `allow.json` beside this file. It only grows.
+ * Reads `allow.json`, the list of librdkafka tests that must pass. The list only grows.
  *
- * A line a test: `true` under a group protocol says that the test must pass with it; a sentence says why it does not pass or
- * says nothing about a broker. A test that the runner knows and the list does not is a failure: somebody must decide.
+ * Each test has one entry. `true` under a group protocol means that the test must pass with that protocol. A string
+ * explains why the test fails or does not apply. A test that the runner has and the list lacks counts as a failure
+ * until it is added.
  */
 import { readFileSync } from "node:fs"
 import type { DoorProtocol } from "../logins/Door.ts"
@@ -13,29 +14,32 @@ export interface AllowedTest {
   readonly name: string
   readonly classic: true | string
   readonly consumer: true | string
-  /** librdkafka's own name for what the broker must be configured like; `default` when absent. */
+  /** librdkafka's name for the broker configuration that the test needs. The default is `default`. */
   readonly scenario?: "noautocreate"
   /** How many brokers the test needs. Default 1. */
   readonly nodes?: number
-  /** Broker configs that the test takes for granted. */
+  /** Broker configs that the test requires. */
   readonly config?: Readonly<Record<string, string>>
-  /** Stretches its own time limit, where that leaves no room for the Java tools that it starts. */
+  /** A multiplier for the test's timeout, if that is too short for the Java tools that the test starts. */
   readonly timeFactor?: number
-  /** It needs a listener of this kind, and gets a node of its own that has one. */
+  /** The kind of listener that the test needs. The test gets its own node with such a listener. */
   readonly listener?: DoorProtocol
-  /** Sub-tests that check more when their client has logged in: they run once more, over SASL_SSL. */
+  /** Subtests that check more with an authenticated client. They run a second time, over SASL_SSL. */
   readonly loginParts?: ReadonlyArray<string>
-  /** Sub-tests that must pass although the test as a whole cannot; each is a part of a sub-test's name. */
+  /** Subtests that must pass even though the whole test cannot. Each entry is a substring of a subtest's name. */
   readonly parts?: ReadonlyArray<string>
 }
 
-/** The version whose names and tests the list is about. */
+/** The librdkafka version that the list applies to. */
 export const LIBRDKAFKA_VERSION = "2.15.1"
 
 export const readAllowList = (): ReadonlyArray<AllowedTest> =>
   JSON.parse(readFileSync(new URL("./allow.json", import.meta.url), "utf8"))
 
-/** What one process of the runner is asked for: tests are chosen by number, so all of a number and scenario run together. */
+/**
+ * The tests for one runner process. The runner selects tests by number, so all tests with the same number and scenario
+ * run together.
+ */
 export interface Group {
   readonly number: string
   readonly scenario: "default" | "noautocreate"
@@ -43,7 +47,7 @@ export interface Group {
   readonly config: Readonly<Record<string, string>>
   readonly listener: DoorProtocol | undefined
   readonly tests: ReadonlyArray<AllowedTest>
-  /** Only the sub-tests with this in their name, of the only test. */
+  /** If set, the group has one test, and only the subtests whose name contains this string run. */
   readonly part: string | undefined
 }
 

@@ -1,7 +1,9 @@
 /**
- * librdkafka's own broker tests, against a fresh broker for each number, with the classic group protocol or KIP-848's.
+ * Runs librdkafka's own broker tests with the classic or the KIP-848 group protocol, against a new broker for each test
+ * number.
  *
- * The tests have limits in wall-clock time, so one that fails beside others is tried again alone before it counts as failed.
+ * The tests have wall-clock timeouts, so a test that fails in parallel with others is retried alone before it counts as
+ * failed.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -14,7 +16,7 @@ import { type AllowedTest, type Group, groups, type Protocol, readAllowList } fr
 import { buildLibrdkafka, kafkaScripts, testsFolder } from "./Build.ts"
 import { type Target, withSecured } from "./Secured.ts"
 
-/** The release whose behaviour the tests expect: the newest that they know. */
+/** The Kafka release whose behavior the tests expect. It is the newest that they know. */
 const BROKER_VERSION = "4.2.0"
 const TEST_MS_MAX = 900_000
 const PARTITIONS = 4
@@ -60,8 +62,8 @@ const runGroup = (context: Context, group: Group, protocol: Protocol, kafkaPath:
       BROKERS: broker.bootstrap,
       ...(kafkaPath === undefined ? {} : { KAFKA_PATH: kafkaPath })
     }
-    // One test at a time, no tests without a broker, no known issues of librdkafka's own. Not its quick mode: that passes
-    // over most parts of most tests.
+    // Runs one test at a time, and skips tests that need no broker and librdkafka's known issues. Quick mode is off,
+    // because it skips most subtests.
     const finished = await run("./test-runner", ["-p1", "-L", "-K"], {
       cwd: tests,
       env,
@@ -74,7 +76,7 @@ const runGroup = (context: Context, group: Group, protocol: Protocol, kafkaPath:
     }
   })
 
-/** A broker that did not start leaves the tests without a verdict: so do the ones that were not tried. */
+/** Runs a group. If the broker does not start, the tests have no result, like tests that did not run. */
 const attempt = (context: Context, group: Group, protocol: Protocol, kafkaPath: string | undefined): Promise<Ran> =>
   runGroup(context, group, protocol, kafkaPath).catch((error: unknown) => ({
     finished: { code: null, stdout: "", stderr: String(error), timedOut: false, command: `the tests ${group.number}` },
@@ -102,9 +104,9 @@ const judge = (test: AllowedTest, protocol: Protocol, group: Group, ran: Ran): C
   const name = caseName(test, group)
   const rule = group.part === undefined ? test[protocol] : true
   if (verdict?.state === "PASSED") {
-    // A filter that no sub-test's name matches would pass, too.
+    // A filter that matches no subtest would also pass.
     if (group.part !== undefined && !/\bPASS \(/.test(written(ran.finished))) {
-      return { name, outcome: "failed", reason: "no sub-test of that name ran", seconds }
+      return { name, outcome: "failed", reason: "no subtest with that name ran", seconds }
     }
     return { name, outcome: "passed", reason: rule === true ? "" : `passes now, but the list says: ${rule}`, seconds }
   }
@@ -112,32 +114,32 @@ const judge = (test: AllowedTest, protocol: Protocol, group: Group, ran: Ran): C
   const lacking = /SKIPPING TEST: (.*)/.exec(written(ran.finished))?.[1]
   if (verdict?.state === "SKIPPED" && lacking !== undefined)
     return { name, outcome: "skipped", reason: lacking, seconds }
-  const what = verdict === undefined ? "gave no verdict" : verdict.state
+  const what = verdict === undefined ? "no result" : verdict.state
   return { name, outcome: "failed", reason: `${what}: ${failure(ran.finished, test.name)}`, seconds }
 }
 
-/** The sentences of the test itself where there are some, else how the runner ended. */
+/** Returns the test's own failure message if there is one, and otherwise how the runner exited. */
 const failure = (finished: Finished, test: string): string => {
   const lines = written(finished).split("\n")
   const at = lines.findIndex((line) => line.startsWith(`### Test "${test}`))
   return at < 0 ? account(finished) : `${lines[at + 1]}; ${lines[at]}`
 }
 
-/** What ran and is in no line of the list. */
+/** Returns a failed case for each test that ran but is not in the list. */
 const unlisted = (ran: Ran, known: ReadonlySet<string>): ReadonlyArray<Case> =>
   [...ran.verdicts]
     .filter(([name, { state }]) => !known.has(name) && state !== "SKIPPED")
     .map(([name, { state, seconds }]) => ({
       name,
       outcome: "failed",
-      reason: `${state}, and allow.json has no line for it: add one.`,
+      reason: `${state}, but allow.json has no entry for this test. Add one.`,
       seconds
     }))
 
 const wanted = (context: Context, protocol: Protocol): ReadonlyArray<Group> => {
   const named = (name: string) => context.only.some((part) => name.includes(part))
   return groups(readAllowList(), protocol).filter((group) =>
-    // What does not pass runs only when it is asked for by name: most of it waits until a limit ends it.
+    // Tests that are known to fail run only if they are requested by name, because most of them run until a timeout.
     context.only.length === 0
       ? group.part !== undefined || group.tests.some((test) => test[protocol] === true)
       : group.tests.some((test) => named(caseName(test, group)))
@@ -157,7 +159,7 @@ const runAll = async (context: Context, protocol: Protocol): Promise<ReadonlyArr
       const verdicts = group.tests.map((test) => judge(test, protocol, group, ran))
       if (context.jobs > 1 && verdicts.some((verdict) => verdict.outcome === "failed")) {
         again.push(group)
-        context.say(`  ...  ${group.number} failed beside others and will be tried alone`)
+        context.say(`  ...  ${group.number} failed in parallel with others and will be retried alone`)
       } else for (const verdict of [...verdicts, ...unlisted(ran, known)]) cases.push(verdict)
     }
   }

@@ -1,4 +1,4 @@
-/** What librdkafka's runner is told to reach a listener with TLS: lines of its `test.conf`, and variables. */
+/** The `test.conf` lines and environment variables that librdkafka's runner needs to reach a TLS listener. */
 import { createPrivateKey, X509Certificate } from "node:crypto"
 import { once } from "node:events"
 import { readFileSync, writeFileSync } from "node:fs"
@@ -37,8 +37,8 @@ export const withSecured = async <A>(
 }
 
 /**
- * A way to the node on which the first answer takes a while. librdkafka reports a handshake that fails within its very first call as a
- * failure of the transport, not of TLS, and over the loopback interface the node can be that quick.
+ * Runs `use` through a proxy that delays the first response. If a handshake fails within librdkafka's first call,
+ * librdkafka reports a transport error instead of a TLS error, and over loopback the node can be that fast.
  */
 const fromAfar = async <A>({ address }: Door, use: (bootstrap: string) => Promise<A>): Promise<A> => {
   const [host, port] = address.split(":")
@@ -50,7 +50,7 @@ const fromAfar = async <A>({ address }: Door, use: (bootstrap: string) => Promis
   return use(`${host}:${(way.address() as AddressInfo).port}`).finally(() => way.close())
 }
 
-/** The client's certificate, its key and the authority in each form that librdkafka reads. */
+/** Writes the client's certificate, its key and the CA in each format that librdkafka reads. */
 const encodings = async ({ ca, certificate, directory }: Door): Promise<Record<string, string>> => {
   const text = readFileSync(certificate)
   const [shown, key] = [new X509Certificate(text), createPrivateKey(text)]
@@ -66,7 +66,7 @@ const encodings = async ({ ca, certificate, directory }: Door): Promise<Record<s
     env[name] = join(directory, name)
     writeFileSync(env[name], content)
   }
-  // Without the archive the test skips itself.
+  // Without the PKCS #12 archive, the test skips itself.
   if (!installed("openssl", "version")) return env
   const archive = join(directory, "client.p12")
   const files = ["-in", certificate, "-certfile", ca, "-out", archive]

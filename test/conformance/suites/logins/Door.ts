@@ -1,4 +1,4 @@
-/** A node of ours behind TLS, with a user, a client's certificate, and the keys of who makes tokens. */
+/** Starts a chronik-effect node with TLS, a user, a client certificate and the keys of a token issuer. */
 import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
@@ -12,13 +12,13 @@ export type DoorProtocol = "SSL" | "SASL_SSL"
 
 export interface Door {
   readonly address: string
-  /** For files of its clients; it goes with the node. */
+  /** A directory for client files, which is deleted with the node. */
   readonly directory: string
-  /** Files: the authority, and a client's certificate with its key. */
+  /** The paths of the CA file and of a client certificate with its key. */
   readonly ca: string
   readonly certificate: string
   readonly token: string
-  /** The same claims, signed by a key that the node does not know. */
+  /** A token with the same claims, signed by a key that the node does not trust. */
   readonly foreignToken: string
 }
 
@@ -49,7 +49,7 @@ export const withDoor = async <A>(
   writeFileSync(
     at("server.properties"),
     [
-      // By the second one its process asks whether it serves.
+      // The second listener is for the readiness check.
       `listeners=${protocol}://127.0.0.1:${port},PLAINTEXT://127.0.0.1:${asked}`,
       `ssl.keystore.location=${at("broker.pem")}`,
       `ssl.truststore.location=${at("ca.pem")}`,
@@ -58,7 +58,7 @@ export const withDoor = async <A>(
       ...Object.entries(config).map(([name, value]) => `${name}=${value}`)
     ].join("\n")
   )
-  // Its address is in the file.
+  // The listeners are set in the config file.
   const broker = new BrokerProcess(asked, at("data"), ["--config", at("server.properties")], undefined, false)
   const end = () => void broker.end()
   process.once("exit", end)

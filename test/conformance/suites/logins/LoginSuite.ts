@@ -1,6 +1,6 @@
 /**
- * Six clients over TLS, each with every mechanism: a record goes in and comes out, and a wrong password or a token of somebody else's
- * making is refused in the client's own words.
+ * Tests six clients over TLS with every SASL mechanism. Each client must produce and consume a record, and must report
+ * an authentication error for a wrong password or an untrusted token.
  */
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -23,7 +23,7 @@ interface Attempt {
   readonly topic: string
 }
 
-/** Prints `read MECHANISM` when its record has come back. */
+/** Runs a client, which prints `read MECHANISM` when it has consumed its record. */
 type Client = (attempt: Attempt) => Promise<Finished>
 
 const argumentsOf = ({ door, mechanism, secret, topic }: Attempt) => [
@@ -120,7 +120,7 @@ export const loginSuite: Suite = {
             if (!taken.stdout.includes(`read ${mechanism}`)) throw new Error(account(taken))
             const refused = await client({ ...attempt, secret: wrong })
             if (refused.code === 0 || !REFUSAL.test(refused.stdout + refused.stderr)) {
-              throw new Error(`A wrong secret is not refused as one: ${account(refused)}`)
+              throw new Error(`A wrong secret did not cause an authentication error: ${account(refused)}`)
             }
           })
         }

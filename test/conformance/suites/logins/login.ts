@@ -1,5 +1,5 @@
 /**
- * A Node client logs in over TLS, writes a record and reads it.
+ * Authenticates with a Node.js client over TLS, produces a record and consumes it.
  *
  *   login.ts kafkajs|platformatic HOST:PORT CA-FILE MECHANISM USER PASSWORD-OR-TOKEN TOPIC
  */
@@ -44,6 +44,6 @@ try {
   console.log(`read ${await (library === "kafkajs" ? kafkajs() : platformatic())}`)
   process.exit(0)
 } catch (error) {
-  console.log(`refused: ${inspect(error, { depth: 8 })}`)
+  console.log(`rejected: ${inspect(error, { depth: 8 })}`)
   process.exit(3)
 }

@@ -1,5 +1,5 @@
 /**
- * Python clients, each in a virtual environment of its own.
+ * The suites for Python clients, each in its own virtual environment.
  */
 import { existsSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -8,7 +8,7 @@ import { folder, installed, must, run } from "../Programs.ts"
 import { type Case, Cases, type Context, Skip, type Suite } from "../Suite.ts"
 
 interface Client {
-  /** Name of the environment's folder. */
+  /** The name of the environment's folder. */
   readonly environment: string
   readonly about: string
   readonly packages: ReadonlyArray<string>
@@ -20,7 +20,7 @@ const CODECS = ["lz4==4.4.5", "zstandard==0.25.0", "python-snappy==0.7.3"]
 const CLIENTS: ReadonlyArray<Client> = [
   {
     environment: "kafka-python-2.0",
-    about: "kafka-python 2.0.2, the one that distributions ship",
+    about: "kafka-python 2.0.2, which Linux distributions ship",
     packages: ["kafka-python==2.0.2", ...CODECS],
     program: "kafka_python.py"
   },
@@ -38,7 +38,7 @@ const CLIENTS: ReadonlyArray<Client> = [
   },
   {
     environment: "confluent-kafka",
-    about: "confluent-kafka 2.16.1, which brings librdkafka 2.16",
+    about: "confluent-kafka 2.16.1, which bundles librdkafka 2.16",
     packages: ["confluent-kafka==2.16.1"],
     program: "confluent.py"
   }
@@ -52,10 +52,10 @@ const prepare = async (context: Context, client: Client): Promise<string | undef
   if (!installed("python3", "-m", "venv", "-h"))
     return "Python 3 with venv is not installed (Debian package python3-venv)."
   const environment = environmentOf(context, client)
-  // The packages are part of the mark: a changed list makes the environment anew.
+  // The marker file's name includes the packages, so a changed list recreates the environment.
   const mark = join(environment, `${client.packages.join("+")}.complete`)
   if (existsSync(mark)) return undefined
-  context.say(`  making a virtual environment with ${client.packages.join(", ")}`)
+  context.say(`  creating a virtual environment with ${client.packages.join(", ")}`)
   folder(context.cache, "python")
   await must("python3", ["-m", "venv", "--clear", environment], { timeoutMs: 120_000 })
   const pip = await run(join(environment, "bin", "pip"), ["install", "--quiet", ...client.packages], {
@@ -67,7 +67,10 @@ const prepare = async (context: Context, client: Client): Promise<string | undef
   return undefined
 }
 
-/** The interpreter of a client's environment, which is made where it is missing. Throws `Skip`. */
+/**
+ * Returns the interpreter of a client's environment, and creates the environment if necessary. Throws `Skip` if it
+ * cannot.
+ */
 export const pythonOf = async (context: Context, environment: string): Promise<string> => {
   const client = CLIENTS.find((one) => one.environment === environment)!
   const missing = await prepare(context, client)

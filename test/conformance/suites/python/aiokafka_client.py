@@ -1,4 +1,4 @@
-"""aiokafka: records, a group, offsets by time, administration. Usage: aiokafka_client.py HOST:PORT"""
+"""Tests aiokafka: records, a group, offsets by time and administration. Usage: aiokafka_client.py HOST:PORT"""
 import asyncio
 import sys
 
@@ -92,7 +92,7 @@ if __name__ == "__main__":
                 ("round-trips records with %s" % (codec or "none"), lambda codec=codec: asyncio.run(round_trip(codec)))
                 for codec in (None, "gzip", "snappy", "lz4", "zstd")
             ],
-            ("goes on from committed offsets of its group", lambda: asyncio.run(group())),
+            ("resumes from its group's committed offsets", lambda: asyncio.run(group())),
             ("finds offsets by time", lambda: asyncio.run(offsets())),
             *transaction_cases(AioKafka()),
         ]

@@ -1,4 +1,4 @@
-"""aiokafka's calls for the cases of transactions.py, each run to its end on one event loop."""
+"""The aiokafka adapter for transactions.py. Each call runs to completion on one event loop."""
 import asyncio
 import sys
 
@@ -40,7 +40,7 @@ class Reader:
         done(self.client.stop())
 
 
-class Teller:
+class TransactionalProducer:
     def __init__(self, transactional_id):
         self.client = done(started(AIOKafkaProducer, transactional_id=transactional_id))
 
@@ -64,8 +64,8 @@ class Teller:
 
 
 class AioKafka:
-    REFUSED = ProducerFenced
-    teller = Teller
+    FENCED = ProducerFenced
+    transactional_producer = TransactionalProducer
 
     def topic(self):
         async def body():

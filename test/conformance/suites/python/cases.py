@@ -1,6 +1,6 @@
-"""Cases of a client program: each is a function that raises when something is not as it must be.
+"""Runs the test cases of a client program. Each case is a function that raises if it fails.
 
-What is told is read by External.ts: a line a case, `ok NAME`, `not ok NAME: reason` or `skip NAME: reason`.
+External.ts parses the output, which has one line per case: `ok NAME`, `not ok NAME: reason` or `skip NAME: reason`.
 """
 import os
 import sys
@@ -10,7 +10,7 @@ import uuid
 
 
 class Skip(Exception):
-    """The client cannot do this."""
+    """Skips a case that the client does not support."""
 
 
 def topic_name(prefix):
@@ -23,12 +23,12 @@ def expect(actual, expected, what="value"):
 
 
 def pause():
-    """For conditions of `wait_for` that do not wait themselves."""
+    """Pauses briefly, for `wait_for` conditions that do not block."""
     time.sleep(0.02)
 
 
 def wait_for(condition, what, seconds=30):
-    """Calls `condition` until it gives something true; it must do a bounded wait of its own, such as a poll."""
+    """Calls `condition` until it returns a true value. The condition must block briefly, for example in a poll."""
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline:
         result = condition()
@@ -49,7 +49,7 @@ def run(cases):
             verdict = "ok %s" % name
         except Skip as reason:
             verdict = "skip %s: %s" % (name, reason)
-        except Exception as error:  # whatever a client raises is the case's verdict
+        except Exception as error:  # any exception from a client fails the case
             at = traceback.extract_tb(sys.exc_info()[2])[-1]
             text = " ".join(str(error).split())
             verdict = "not ok %s: %s: %s (%s:%d)" % (name, type(error).__name__, text, at.filename, at.lineno)

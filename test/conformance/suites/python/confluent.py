@@ -1,4 +1,4 @@
-"""confluent-kafka: librdkafka's newest release, both group protocols, its whole AdminClient. Usage: confluent.py HOST:PORT"""
+"""Tests confluent-kafka (the newest librdkafka): both group protocols and the whole AdminClient. Usage: confluent.py HOST:PORT"""
 import sys
 
 from confluent_kafka import (
@@ -38,17 +38,17 @@ admin = AdminClient({"bootstrap.servers": BOOTSTRAP})
 
 
 def result(futures):
-    """The result of a call with one key."""
+    """Returns the result of a call with one key."""
     return next(iter(futures.values())).result(30)
 
 
-def refused(expected, call):
+def expect_error(expected, call):
     try:
         call()
     except KafkaException as error:
         expect(error.args[0].code(), expected, "code")
         return
-    raise AssertionError("was not refused with %r" % expected)
+    raise AssertionError("was not rejected with %r" % expected)
 
 
 def new_topic(prefix, partitions=1):
@@ -190,12 +190,12 @@ def topics():
     name = new_topic("ck-topics", 3)
     described = result(admin.describe_topics(TopicCollection([name])))
     expect(len(described.partitions), 3, "partitions")
-    refused(KafkaError.TOPIC_ALREADY_EXISTS, lambda: result(admin.create_topics([NewTopic(name, 1, 1)])))
+    expect_error(KafkaError.TOPIC_ALREADY_EXISTS, lambda: result(admin.create_topics([NewTopic(name, 1, 1)])))
     result(admin.create_partitions([NewPartitions(name, 5)]))
     expect(len(admin.list_topics(name).topics[name].partitions), 5, "partitions after the increase")
-    refused(KafkaError.INVALID_PARTITIONS, lambda: result(admin.create_partitions([NewPartitions(name, 2)])))
+    expect_error(KafkaError.INVALID_PARTITIONS, lambda: result(admin.create_partitions([NewPartitions(name, 2)])))
     result(admin.delete_topics([name]))
-    refused(KafkaError.UNKNOWN_TOPIC_OR_PART, lambda: result(admin.delete_topics([name])))
+    expect_error(KafkaError.UNKNOWN_TOPIC_OR_PART, lambda: result(admin.delete_topics([name])))
 
 
 def configs():
@@ -228,7 +228,7 @@ def offsets_of_groups():
     listed = result(admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group_id)]))
     expect(listed.topic_partitions[0].offset, 4, "offset")
     result(admin.delete_consumer_groups([group_id]))
-    refused(KafkaError.GROUP_ID_NOT_FOUND, lambda: result(admin.delete_consumer_groups([group_id])))
+    expect_error(KafkaError.GROUP_ID_NOT_FOUND, lambda: result(admin.delete_consumer_groups([group_id])))
 
 
 def offsets_of_partitions():
@@ -245,7 +245,7 @@ def offsets_of_partitions():
     deleted = result(admin.delete_records([TopicPartition(name, 0, 6)]))
     expect(deleted.low_watermark, 6, "low watermark")
     expect(offset(OffsetSpec.earliest()), 6, "first offset after deletion")
-    refused(KafkaError.OFFSET_OUT_OF_RANGE, lambda: result(admin.delete_records([TopicPartition(name, 0, 1000)])))
+    expect_error(KafkaError.OFFSET_OUT_OF_RANGE, lambda: result(admin.delete_records([TopicPartition(name, 0, 1000)])))
 
 
 def cluster():
@@ -258,11 +258,11 @@ def cluster():
 
 
 def acls():
-    # Not describe_acls: this client drops the error of its answer.
+    # describe_acls is not tested, because this client drops the error in its response.
     rule = AclBinding(
         ResourceType.TOPIC, "t", ResourcePatternType.LITERAL, "User:alice", "*", AclOperation.READ, AclPermissionType.ALLOW
     )
-    refused(KafkaError.SECURITY_DISABLED, lambda: result(admin.create_acls([rule])))
+    expect_error(KafkaError.SECURITY_DISABLED, lambda: result(admin.create_acls([rule])))
 
 
 if __name__ == "__main__":
@@ -283,7 +283,7 @@ if __name__ == "__main__":
             ("alters, lists and deletes offsets of groups", offsets_of_groups),
             ("lists offsets and deletes records", offsets_of_partitions),
             ("describes the cluster and elects leaders", cluster),
-            ("is told that there is no authorizer", acls),
+            ("gets SECURITY_DISABLED without an authorizer", acls),
             *transaction_cases(Confluent()),
         ]
     )

@@ -1,4 +1,4 @@
-"""confluent-kafka's calls for the cases of transactions.py."""
+"""The confluent-kafka adapter for transactions.py."""
 import sys
 import time
 
@@ -49,7 +49,7 @@ class Reader:
         self.client.close()
 
 
-class Teller:
+class TransactionalProducer:
     def __init__(self, transactional_id):
         self.client = Producer({"bootstrap.servers": BOOTSTRAP, "transactional.id": transactional_id})
         self.client.init_transactions(LIMIT)
@@ -73,8 +73,8 @@ class Teller:
 
 
 class Confluent:
-    REFUSED = KafkaException
-    teller = Teller
+    FENCED = KafkaException
+    transactional_producer = TransactionalProducer
 
     def __init__(self):
         self.admin = AdminClient({"bootstrap.servers": BOOTSTRAP})

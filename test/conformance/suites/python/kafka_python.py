@@ -1,4 +1,4 @@
-"""kafka-python, 2.0.2 and 3.x: records, groups, offsets and administration. Usage: kafka_python.py HOST:PORT"""
+"""Tests kafka-python 2.0.2 and 3.x: records, groups, offsets and administration. Usage: kafka_python.py HOST:PORT"""
 import sys
 import threading
 
@@ -68,7 +68,7 @@ def versions():
     version = client.config["api_version"]
     client.close()
     if version is not None and tuple(version) < (2, 5):
-        raise AssertionError("takes us for a broker of version %r" % (version,))
+        raise AssertionError("detected broker version %r" % (version,))
 
 
 def topics():
@@ -157,7 +157,7 @@ def idempotent():
 
 
 class Member(threading.Thread):
-    """A consumer of a group that polls on a thread of its own: a member that joins waits for the others to poll."""
+    """A group member that polls on its own thread, because a joining member waits for the others to poll."""
 
     def __init__(self, topic, group_id):
         super().__init__(daemon=True)
@@ -180,7 +180,7 @@ class Member(threading.Thread):
     def leave(self):
         self.leaving.set()
         self.join(30)
-        expect(self.is_alive(), False, "member still there")
+        expect(self.is_alive(), False, "member still running")
 
 
 def group():
@@ -198,10 +198,10 @@ def group():
     wait_for(lambda: pause() or len(first.assigned) == len(second.assigned) == 2, "two shares", 60)
     expect(first.assigned & second.assigned, frozenset(), "partitions of both members")
     first.leave()
-    wait_for(lambda: pause() or len(second.assigned) == 4, "all partitions for the one that stays", 60)
+    wait_for(lambda: pause() or len(second.assigned) == 4, "all partitions for the remaining member", 60)
     give(b"late")
     wait_for(lambda: pause() or len(second.values) >= 4, "records of the second member", 60)
-    expect(second.values, [b"late"] * 4, "what comes after the committed offsets")
+    expect(second.values, [b"late"] * 4, "values after the committed offsets")
     second.leave()
     client.close()
 
@@ -257,8 +257,8 @@ def groups_of_admin():
         expect("Stable" in repr(client.describe_groups([group_id])), True, "described")
         expect(client.list_group_offsets({group_id: None})[group_id][partition].offset, 3, "offset")
     delete = client.delete_consumer_groups if OLD else client.delete_groups
-    refused = repr(delete([group_id]))
-    expect("NonEmptyGroup" in refused, True, "deletion of a group with a member gave %s" % refused)
+    rejected = repr(delete([group_id]))
+    expect("NonEmptyGroup" in rejected, True, "deletion of a group with a member gave %s" % rejected)
     member.close()
     deleted = repr(delete([group_id]))
     expect("NoError" in deleted or "'OK'" in deleted, True, "deletion gave %s" % deleted)
@@ -319,7 +319,7 @@ def many_threads():
 
 
 def transactions():
-    """Only newer versions have them."""
+    """Only newer versions of kafka-python support transactions."""
     if OLD:
         return []
     from kafka_python_transactions import KafkaPython
@@ -331,13 +331,13 @@ def transactions():
 if __name__ == "__main__":
     run(
         [
-            ("finds out our version", versions),
+            ("detects the broker version", versions),
             ("creates, grows and deletes topics", topics),
             ("alters and describes configs", configs),
             *[("round-trips records with %s" % (codec or "none"), round_trip(codec)) for codec in (None, "gzip", "snappy", "lz4", "zstd")],
             ("keeps keys, headers, timestamps and tombstones", headers),
             ("produces idempotently", idempotent),
-            ("shares a group, and goes on from committed offsets", group),
+            ("shares a group, and resumes from committed offsets", group),
             ("finds offsets by time, seeks and commits", offsets),
             ("resets an offset that is out of range", out_of_range),
             ("lists, describes and deletes groups", groups_of_admin),

@@ -1,4 +1,4 @@
-"""kafka-python's calls for the cases of transactions.py."""
+"""The kafka-python adapter for transactions.py."""
 import sys
 import time
 
@@ -30,7 +30,7 @@ class Reader:
         self.client.close()
 
 
-class Teller:
+class TransactionalProducer:
     def __init__(self, transactional_id):
         self.client = KafkaProducer(bootstrap_servers=BOOTSTRAP, transactional_id=transactional_id)
         self.client.init_transactions()
@@ -50,8 +50,8 @@ class Teller:
 
 
 class KafkaPython:
-    REFUSED = (ProducerFencedError, InvalidProducerEpochError)
-    teller = Teller
+    FENCED = (ProducerFencedError, InvalidProducerEpochError)
+    transactional_producer = TransactionalProducer
 
     def topic(self):
         name = topic_name("py-transactions")

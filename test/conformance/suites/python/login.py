@@ -1,4 +1,4 @@
-"""A Python client logs in over TLS, writes a record and reads it.
+"""Authenticates with a Python client over TLS, produces a record and consumes it.
 
 Usage: login.py kafka|confluent HOST:PORT CA-FILE MECHANISM USER PASSWORD-OR-TOKEN TOPIC
 """
@@ -10,16 +10,16 @@ import time
 library, address, ca, mechanism, user, password, topic = sys.argv[1:]
 
 
-def heard(complaint):
-    """Both clients try a refused login again until their time is up: the first refusal is enough."""
+def exit_if_rejected(complaint):
+    """Exits on the first authentication error, because both clients would retry until they time out."""
     if "authentication" in str(complaint).lower():
-        print("refused:", complaint, flush=True)
+        print("rejected:", complaint, flush=True)
         os._exit(3)
 
 
 class Complaints(logging.Handler):
     def emit(self, record):
-        heard(record.getMessage())
+        exit_if_rejected(record.getMessage())
 
 
 def kafka_python():
@@ -57,7 +57,7 @@ def confluent():
         "security.protocol": "SASL_SSL",
         "ssl.ca.location": ca,
         "sasl.mechanisms": mechanism,
-        "error_cb": heard,
+        "error_cb": exit_if_rejected,
     }
     if mechanism == "OAUTHBEARER":
         how["oauth_cb"] = lambda _: (password, time.time() + 600)

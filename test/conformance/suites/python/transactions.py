@@ -1,9 +1,11 @@
-"""Transactions: the same cases for each client, which brings its calls in a class.
+"""Transaction cases that all Python clients share. Each client provides an adapter class.
 
-`client` has `topic()`, `produce(topic, values)`, `teller(transactional_id)`, `member(topic, group)` and `reader(topic, committed)`,
-and `REFUSED`, what it raises when a younger producer has the transactional id. A teller has `begin()`, `send(topic, value)`, which
-waits for the acknowledgement, `offset(member, topic, offset)`, `commit()`, `abort()` and `close()`. Members and readers begin at the
-committed offset, or else at the first record; they have `read(count, seconds)`, which gives what came in time, and `close()`.
+`client` has `topic()`, `produce(topic, values)`, `transactional_producer(transactional_id)`, `member(topic, group)`,
+`reader(topic, committed)` and `FENCED`, the exception that it raises when a newer producer has the same transactional id.
+
+A transactional producer has `begin()`, `send(topic, value)`, which waits for the acknowledgment, `offset(member, topic, offset)`,
+`commit()`, `abort()` and `close()`. Members and readers start at the committed offset, or else at the first record. They have
+`read(count, seconds)`, which returns the values that arrived in time, and `close()`.
 """
 from cases import expect
 
@@ -20,13 +22,13 @@ def together(client):
     client.produce(source, [b"a", b"b", b"c"])
     member = client.member(source, "g-" + source)
     expect(member.read(3, 30), [b"a", b"b", b"c"], "values of the source")
-    teller = client.teller("t-" + target)
-    for value, offset, end in ((b"a", 1, teller.commit), (b"c", 3, teller.abort), (b"b", 2, teller.commit)):
-        teller.begin()
-        teller.send(target, value)
-        teller.offset(member, source, offset)
+    producer = client.transactional_producer("t-" + target)
+    for value, offset, end in ((b"a", 1, producer.commit), (b"c", 3, producer.abort), (b"b", 2, producer.commit)):
+        producer.begin()
+        producer.send(target, value)
+        producer.offset(member, source, offset)
         end()
-    teller.close()
+    producer.close()
     member.close()
     expect(read(client, target, 2, True), [b"a", b"b"], "committed values")
     expect(read(client, target, 3, False), [b"a", b"c", b"b"], "values")
@@ -37,30 +39,30 @@ def together(client):
 
 def still_open(client):
     topic = client.topic()
-    teller = client.teller("t-" + topic)
-    teller.begin()
-    teller.send(topic, b"open")
+    producer = client.transactional_producer("t-" + topic)
+    producer.begin()
+    producer.send(topic, b"open")
     client.produce(topic, [b"behind it"])
     expect(read(client, topic, 2, False), [b"open", b"behind it"], "values")
     careful = client.reader(topic, True)
     expect(careful.read(1, 1), [], "committed values while the transaction is open")
-    teller.commit()
+    producer.commit()
     expect(careful.read(2, 30), [b"open", b"behind it"], "committed values")
     careful.close()
-    teller.close()
+    producer.close()
 
 
 def younger(client):
     topic = client.topic()
-    old = client.teller("t-" + topic)
+    old = client.transactional_producer("t-" + topic)
     old.begin()
     old.send(topic, b"old")
-    young = client.teller("t-" + topic)
+    young = client.transactional_producer("t-" + topic)
     try:
         old.send(topic, b"older")
         old.commit()
-        raise AssertionError("the older producer was not refused")
-    except client.REFUSED:
+        raise AssertionError("the older producer was not fenced")
+    except client.FENCED:
         pass
     young.begin()
     young.send(topic, b"young")
@@ -73,6 +75,6 @@ def younger(client):
 def transaction_cases(client):
     return [
         ("commits records and offsets together, and aborts them together", lambda: together(client)),
-        ("shows an open transaction to readers of uncommitted records only", lambda: still_open(client)),
-        ("is refused when a younger producer has its transactional id", lambda: younger(client)),
+        ("shows an open transaction only to read_uncommitted consumers", lambda: still_open(client)),
+        ("is fenced by a newer producer with the same transactional id", lambda: younger(client)),
     ]

@@ -1,4 +1,4 @@
-// Package cases runs cases of a client program and tells a line a case, as External.ts reads them.
+// Package cases runs the test cases of a client program and prints one line per case, which External.ts parses.
 package cases
 
 import (
@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Case is a named function that returns an error when something is not as it must be.
+// Case is a named function that returns an error if the case fails.
 type Case struct {
 	Name string
 	Run  func(ctx context.Context) error
@@ -20,7 +20,7 @@ type Case struct {
 // Limit is how long one case may take.
 const Limit = 60 * time.Second
 
-// Topic makes a name that nobody has used.
+// Topic returns a unique topic name.
 func Topic(prefix string) string {
 	var bytes [6]byte
 	if _, err := rand.Read(bytes[:]); err != nil {
@@ -29,7 +29,7 @@ func Topic(prefix string) string {
 	return prefix + "-" + hex.EncodeToString(bytes[:])
 }
 
-// Expect compares what is printed of two values.
+// Expect compares the printed forms of two values.
 func Expect(what string, actual, expected any) error {
 	if got, want := fmt.Sprint(actual), fmt.Sprint(expected); got != want {
 		return fmt.Errorf("%s: expected %s, got %s", what, want, got)
@@ -37,7 +37,7 @@ func Expect(what string, actual, expected any) error {
 	return nil
 }
 
-// First gives the first error that is not nil.
+// First returns the first error that is not nil.
 func First(errs ...error) error {
 	for _, err := range errs {
 		if err != nil {
@@ -47,7 +47,7 @@ func First(errs ...error) error {
 	return nil
 }
 
-// wanted says whether a name contains a line of CASES, or whether there is none.
+// wanted reports whether a name contains a line of CASES. If CASES is empty, every name matches.
 func wanted(name string) bool {
 	only := os.Getenv("CASES")
 	for _, part := range strings.Split(only, "\n") {

@@ -1,4 +1,4 @@
-// franz-go: records, both group protocols, and its admin client. Usage: franz HOST:PORT
+// Tests franz-go: records, both group protocols, and its admin client. Usage: franz HOST:PORT
 package main
 
 import (
@@ -141,7 +141,7 @@ func group(newProtocol bool) func(context.Context) error {
 	}
 }
 
-// shared polls both members until the group says that each has two partitions.
+// shared polls both members until the group reports that each has two partitions.
 func shared(ctx context.Context, topic string, newProtocol bool, members ...*kgo.Client) error {
 	admin := kadm.NewClient(client())
 	defer admin.Close()
@@ -152,7 +152,7 @@ func shared(ctx context.Context, topic string, newProtocol bool, members ...*kgo
 			cancel()
 		}
 		if ctx.Err() != nil {
-			return errors.New("no two shares")
+			return errors.New("the members did not get two partitions each")
 		}
 		sizes, err := shares(ctx, admin, topic, newProtocol)
 		if err != nil {
@@ -238,8 +238,8 @@ func main() {
 		{Name: "round-trips records with zstd", Run: roundTrip(kgo.ZstdCompression())},
 		{Name: "shares a group, classic protocol", Run: group(false)},
 		{Name: "shares a group, consumer protocol", Run: group(true)},
-		{Name: "consumes topics of a pattern", Run: pattern},
-		{Name: "consumes from a time on", Run: byTime},
+		{Name: "consumes topics that match a pattern", Run: pattern},
+		{Name: "consumes from a timestamp", Run: byTime},
 		{Name: "creates, describes, grows and deletes topics", Run: withAdmin(topics)},
 		{Name: "alters and describes configs", Run: withAdmin(configs)},
 		{Name: "commits, fetches and deletes offsets and groups", Run: withAdmin(offsets)},
@@ -247,10 +247,10 @@ func main() {
 		{Name: "describes the cluster, its directories and producers", Run: withAdmin(cluster)},
 		{Name: "sets, describes and removes quotas", Run: withAdmin(quotas)},
 		{Name: "elects leaders and lists reassignments", Run: withAdmin(leaders)},
-		{Name: "is told that there is no authorizer", Run: withAdmin(acls)},
+		{Name: "gets SECURITY_DISABLED without an authorizer", Run: withAdmin(acls)},
 		{Name: "commits records and offsets together, and aborts them together", Run: together},
-		{Name: "shows an open transaction to readers of uncommitted records only", Run: stillOpen},
-		{Name: "is refused when a younger producer has its transactional id", Run: younger},
+		{Name: "shows an open transaction only to read_uncommitted consumers", Run: stillOpen},
+		{Name: "is fenced by a newer producer with the same transactional id", Run: younger},
 	})
 }
 

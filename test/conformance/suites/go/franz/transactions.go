@@ -20,8 +20,8 @@ func say(ctx context.Context, producer *kgo.Client, topic, value string) error {
 	return producer.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr()
 }
 
-// heard gives the values of a topic from its first record on: so many, or what came when the context ended.
-func heard(ctx context.Context, topic string, count int, isolation kgo.IsolationLevel) string {
+// readValues returns the first count values of a topic, or fewer if the context ends first.
+func readValues(ctx context.Context, topic string, count int, isolation kgo.IsolationLevel) string {
 	consumer := client(
 		kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(isolation),
 		kgo.FetchMaxWait(200*time.Millisecond),
@@ -87,8 +87,8 @@ func together(ctx context.Context) error {
 		handle(ctx, worker, target, 3, kgo.TryCommit),
 		handle(ctx, worker, target, 2, kgo.TryAbort),
 		handle(ctx, worker, target, 6, kgo.TryCommit),
-		cases.Expect("committed", heard(ctx, target, 9, kgo.ReadCommitted()), "[0 1 2 3 4 5 6 7 8]"),
-		cases.Expect("all", heard(ctx, target, 11, kgo.ReadUncommitted()), "[0 1 2 3 4 3 4 5 6 7 8]"),
+		cases.Expect("committed", readValues(ctx, target, 9, kgo.ReadCommitted()), "[0 1 2 3 4 5 6 7 8]"),
+		cases.Expect("all", readValues(ctx, target, 11, kgo.ReadUncommitted()), "[0 1 2 3 4 3 4 5 6 7 8]"),
 	)
 }
 
@@ -105,10 +105,10 @@ func stillOpen(ctx context.Context) error {
 	short, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	return cases.First(
-		cases.Expect("all", heard(ctx, topic, 2, kgo.ReadUncommitted()), "[open 1]"),
-		cases.Expect("committed, while it is open", heard(short, topic, 1, kgo.ReadCommitted()), "[]"),
+		cases.Expect("all", readValues(ctx, topic, 2, kgo.ReadUncommitted()), "[open 1]"),
+		cases.Expect("committed, while it is open", readValues(short, topic, 1, kgo.ReadCommitted()), "[]"),
 		producer.EndTransaction(ctx, kgo.TryCommit),
-		cases.Expect("committed", heard(ctx, topic, 2, kgo.ReadCommitted()), "[open 1]"),
+		cases.Expect("committed", readValues(ctx, topic, 2, kgo.ReadCommitted()), "[open 1]"),
 	)
 }
 
@@ -128,10 +128,10 @@ func younger(ctx context.Context) error {
 	}
 	refused := say(ctx, old, topic, "older")
 	if !errors.Is(refused, kerr.InvalidProducerEpoch) && !errors.Is(refused, kerr.ProducerFenced) {
-		return fmt.Errorf("the older producer was not refused: %v", refused)
+		return fmt.Errorf("the older producer was not fenced: %v", refused)
 	}
 	return cases.First(
 		young.EndTransaction(ctx, kgo.TryCommit),
-		cases.Expect("committed", heard(ctx, topic, 1, kgo.ReadCommitted()), "[young]"),
+		cases.Expect("committed", readValues(ctx, topic, 1, kgo.ReadCommitted()), "[young]"),
 	)
 }

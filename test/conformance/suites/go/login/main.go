@@ -1,4 +1,5 @@
-// franz-go logs in over TLS, writes a record and reads it. Usage: login HOST:PORT CA-FILE MECHANISM USER PASSWORD TOPIC
+// Authenticates with franz-go over TLS, produces a record and consumes it.
+// Usage: login HOST:PORT CA-FILE MECHANISM USER PASSWORD TOPIC
 package main
 
 import (

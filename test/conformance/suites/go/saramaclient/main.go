@@ -1,4 +1,4 @@
-// sarama: the versions that it is configured for, its producers and its consumer groups. Usage: saramaclient HOST:PORT
+// Tests sarama's producers and consumer groups with several Kafka version settings. Usage: saramaclient HOST:PORT
 package main
 
 import (
@@ -91,7 +91,7 @@ func roundTrip(version sarama.KafkaVersion, codec sarama.CompressionCodec) func(
 	}
 }
 
-// counting is a member of a group that ends its session after so many records.
+// counting is a group member that ends its session after a given number of records.
 type counting struct {
 	left int
 	done context.CancelFunc
@@ -170,11 +170,11 @@ func main() {
 			if codec == sarama.CompressionZSTD && !version.IsAtLeast(sarama.V2_1_0_0) {
 				continue
 			}
-			name := fmt.Sprintf("round-trips records with %s, as for Kafka %s", codec, version)
+			name := fmt.Sprintf("round-trips records with %s, configured for Kafka %s", codec, version)
 			all = append(all, cases.Case{Name: name, Run: roundTrip(version, codec)})
 		}
 		if version.IsAtLeast(sarama.V1_1_0_0) {
-			all = append(all, cases.Case{Name: fmt.Sprintf("consumes in a group, as for Kafka %s", version), Run: group(version)})
+			all = append(all, cases.Case{Name: fmt.Sprintf("consumes in a group, configured for Kafka %s", version), Run: group(version)})
 		}
 	}
 	cases.Run(all)

@@ -14,10 +14,10 @@ import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
 
 /**
- * Counts words with exactly_once_v2: lines of one topic, repartitioned by word, counted in a state store, each new count written to
- * another topic. Without a cache every count of a word appears, so a reader of committed records must find 1, 2, 3 and so on.
+ * Counts words with exactly_once_v2: reads lines from one topic, repartitions them by word, counts the words in a state store, and
+ * writes each new count to another topic. Caching is off, so a read_committed consumer must see 1, 2, 3 and so on for each word.
  *
- * Usage: WordCount BOOTSTRAP APPLICATION INPUT OUTPUT STATE-DIRECTORY. Tells every 500th word, and goes on until it is ended.
+ * Usage: WordCount BOOTSTRAP APPLICATION INPUT OUTPUT STATE-DIRECTORY. Prints progress every 500 words, and runs until it is stopped.
  */
 public class WordCount {
   public static void main(String[] args) throws InterruptedException {
