@@ -1,20 +1,22 @@
 /**
- * A request of each API about one resource of the given name, which goes for its topic, its group and its transactional id alike.
- * An API that is served and has none here fails the test of all APIs.
+ * A sample request for one API. It uses the given name as its topic, group id and transactional id. everyApi.test.ts
+ * fails if a supported API has no sample.
  */
 
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 
 export interface Sample {
-  /** `ids`: of topics by name, for the versions that name them so. */
+  /** `ids` maps topic names to topic ids, for the versions that use ids. */
   readonly request: (name: string, version: number, ids: ReadonlyMap<string, string>) => object
-  /** Its rights are about the cluster: none of a topic, group or transaction will do. */
+  /** Whether the API needs a cluster permission. A permission on a topic, group or transactional id is not enough. */
   readonly cluster?: true
-  /** Nobody is refused: what may not be seen is left out. Gives what an answer shows of `name`. */
+  /**
+   * For APIs that filter their response instead of rejecting the request. Returns whether the response shows `name`.
+   */
   shows?(answer: object, name: string): boolean
-  /** Everybody may. */
+  /** Whether any client may use the API. */
   readonly open?: true
-  /** Versions for other brokers have rules of their own. */
+  /** The last version to test. Later versions are for brokers and have their own rules. */
   readonly maxVersion?: number
 }
 
@@ -48,13 +50,13 @@ const has =
   (answer: Record<string, ReadonlyArray<Record<string, unknown>>>, name: string): boolean =>
     answer[list]!.some((one) => one[key] === name)
 
-/** Before version 3 there is no code that says "you may not". */
+/** Versions before 3 have no error code for an authorization failure. */
 const hasDirectories = (answer: { readonly results: ReadonlyArray<unknown> }) => answer.results.length > 0
 
 const topic = (name: string, ids: ReadonlyMap<string, string>, byId: boolean) =>
   byId ? { topicId: ids.get(name) ?? ZERO } : { name }
 
-/** By key of the API. */
+/** The samples by API key. */
 export const SAMPLES: ReadonlyMap<number, Sample> = new Map<number, Sample>([
   [
     0,
@@ -121,7 +123,7 @@ export const SAMPLES: ReadonlyMap<number, Sample> = new Map<number, Sample>([
       request: (name, version) => ({
         groupId: name,
         memberId: "m",
-        // Without them a request of version 5 is wrong for everybody.
+        // Without these fields, a version 5 request is invalid for any client.
         ...(version >= 5 ? { protocolType: "consumer", protocolName: "range" } : {})
       })
     }
@@ -143,7 +145,7 @@ export const SAMPLES: ReadonlyMap<number, Sample> = new Map<number, Sample>([
     20,
     {
       request: (name, version) =>
-        // A topic that is not there: what is there is needed by others.
+        // Deletes a topic that does not exist, because other samples need the existing topics.
         version >= 6 ? { topics: [{ name: `${name}-gone` }], timeoutMs } : { topicNames: [`${name}-gone`], timeoutMs }
     }
   ],

@@ -24,7 +24,7 @@ const auditOf = (node: { readonly errors: ReadonlyArray<string> }) =>
     .filter(({ annotations }) => annotations?.log === "audit")
     .map(({ message }) => message)
 
-it("the log says who changed what and who wanted what he may not, and no secret", async () => {
+it("logs who changed what and who was denied, but no secrets", async () => {
   const config = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
   await using node = await openNode(config, "info")
   using peer = await Peer.connect(node.port)
@@ -58,7 +58,7 @@ it("the log says who changed what and who wanted what he may not, and no secret"
   for (const secret of ["7654321", "salty-salt", "pass-word"]) expect(node.errors.join("\n")).not.toContain(secret)
 })
 
-it("has lines for automatic topics, reset offsets and markers, and does not call a validation done", async () => {
+it("logs auto-created topics, offset resets and markers, and does not log a validation as done", async () => {
   await using node = await openNode({ "audit.log.enable": "true" }, "info")
   using peer = await Peer.connect(node.port)
   await peer.call(CreateTopicsApi, 5, {
@@ -91,7 +91,7 @@ it("has lines for automatic topics, reset offsets and markers, and does not call
   )
 })
 
-it("describes a topic by its id, whatever name is beside it, and only to clients that may see it; names cannot start a line", async () => {
+it("authorizes a topic by its id, not by the name sent with it, and escapes line breaks in names", async () => {
   const config = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
   await using node = await openNode(config, "info")
   using peer = await Peer.connect(node.port)
@@ -119,7 +119,7 @@ it("describes a topic by its id, whatever name is beside it, and only to clients
   await vi.waitFor(() => expect(auditOf(node).at(-1)).toContain(escaped), IN_TIME)
 })
 
-it("audit.log.enable is a boolean in any case of letters", async () => {
+it("audit.log.enable is case-insensitive", async () => {
   await using node = await openNode({ "audit.log.enable": "TRUE" }, "info")
   using peer = await Peer.connect(node.port)
   await createTopic(peer, "orders")

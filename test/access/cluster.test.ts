@@ -4,11 +4,11 @@ import { expect, it } from "vitest"
 import { Peer } from "../badinput/Peer.ts"
 import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
 
-/** Everybody may do what no ACL is about: a topic closes with its first one. */
+/** A resource without ACLs is open to all, so a topic's first ACL restricts it. */
 const CONFIG = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
 
 it(
-  "an ACL counts on every node, also after a restart of one",
+  "an ACL applies on every node, also after a node restarts",
   async () => {
     const cluster = await DevCluster.start({ config: CONFIG })
     const errorAt = async (node: number): Promise<number> => {

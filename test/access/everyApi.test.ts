@@ -1,6 +1,6 @@
 /**
- * Every API that a node serves, in every version, asked by somebody without rights, with rights to some resources, and with all.
- * The list comes from the node: an API that is added without a guard, or without a sample here, fails.
+ * Calls every supported API in every version with no permissions, with permissions on some resources, and with all
+ * permissions. The node supplies the list, so a new API without a guard or without a sample fails the test.
  */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -26,7 +26,7 @@ const AUTHORIZATION: ReadonlySet<number> = new Set([
   ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED
 ])
 
-/** All codes of an answer that say "you may not". */
+/** Returns all authorization error codes in a response. */
 const refusals = (answer: unknown): ReadonlyArray<number> => {
   if (typeof answer !== "object" || answer === null || answer instanceof Uint8Array) return []
   return Object.entries(answer).flatMap(([key, value]) =>
@@ -62,7 +62,7 @@ beforeAll(async () => {
   for (const name of ["mine", "other"]) {
     ids.set(name, (await createTopic(peer, name)).topicId)
     for (const keyType of [0, 1]) await peer.call(FindCoordinatorApi, 3, { key: name, keyType })
-    // Coordinators load their topics when somebody asks for the first time.
+    // Coordinators load their topics on the first request.
     await vi.waitFor(async () => {
       const committed = { groupId: name, topics: [{ name, partitions: [{ partitionIndex: 0, committedOffset: 0 }] }] }
       const commit = await peer.call(OffsetCommitApi, 8, committed)
@@ -87,7 +87,7 @@ const served = async (): Promise<ReadonlyArray<{ readonly key: number; readonly 
     max: api.maxVersion
   }))
 
-/** Asks each API about `name` in all its versions; gives what went wrong by the expectation of `sees`. */
+/** Calls every version of every API for `name`. Returns the results that differ from what `sees` expects. */
 const askAll = async (name: string, sees: (sample: Sample) => boolean): Promise<string> => {
   const wrong: Array<string> = []
   for (const { key, min, max } of await served()) {
@@ -117,18 +117,18 @@ const askAll = async (name: string, sees: (sample: Sample) => boolean): Promise<
 }
 
 describe("every API", () => {
-  it("refuses who has no rights", async () => {
+  it("rejects a client without permissions", async () => {
     expect(await askAll("mine", () => false)).toBe("")
   })
 
-  it("gives rights to what they name, and to nothing else", async () => {
+  it("allows the resources that the ACLs name, and no others", async () => {
     await change({ _tag: "CreateAcls", acls: SOME })
     expect(await askAll("mine", (sample) => sample.cluster !== true)).toBe("")
     expect(await askAll("other", () => false)).toBe("")
     await change({ _tag: "DeleteAcls", acls: SOME })
   })
 
-  it("refuses nothing to who has all rights", async () => {
+  it("rejects nothing for a client with all permissions", async () => {
     await change({ _tag: "CreateAcls", acls: ALL })
     expect(await askAll("mine", () => true)).toBe("")
     await change({ _tag: "DeleteAcls", acls: ALL })

@@ -1,5 +1,5 @@
 /**
- * Subscriptions by a regular expression on a node with an authorizer: a member finds topics that it may describe, and no others.
+ * Regular expression subscriptions with an authorizer: a member matches only the topics that it may describe.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"

@@ -1,4 +1,7 @@
-/** Two users and a real client: what each may do, what he is told when he may not, and a right that is taken while he reads. */
+/**
+ * ACLs with two users and a real client: allowed operations, the errors for denied ones, and a permission revoked
+ * during a read.
+ */
 import kafkajs, { type AclOperationTypes as Operation, type AclResourceTypes as Resource } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
@@ -35,7 +38,7 @@ beforeAll(async () => {
 })
 afterAll(() => broker.close())
 
-it("users do what they may, and nothing else", async () => {
+it("users can do only what their ACLs allow", async () => {
   const root = as("root").admin()
   await root.connect()
   await root.createTopics({ topics: [{ topic: "orders" }, { topic: "salaries" }] })
@@ -62,7 +65,7 @@ it("users do what they may, and nothing else", async () => {
   await stranger.subscribe({ topic: "orders" })
   const refused = new Promise((resolve) => stranger.on("consumer.crash", ({ payload }) => resolve(payload.error)))
   await stranger.run({ eachMessage: async () => {} })
-  // This client's own word for a coordinator that it may not ask for.
+  // The kafkajs message for a denied FindCoordinator request.
   expect(String(await refused)).toContain("Failed to find group coordinator")
 
   await reader.connect()

@@ -1,4 +1,4 @@
-/** A member of a group of the consumer protocol (KIP-848): every heartbeat by itself, with whatever identity. */
+/** A consumer protocol (KIP-848) group member that sends each heartbeat explicitly, with any identity. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -56,7 +56,7 @@ export class ConsumerClient implements Disposable {
     return this.beat({ memberEpoch: 0, rebalanceTimeoutMs: 30_000, subscribedTopicNames, topicPartitions: [], ...more })
   }
 
-  /** One heartbeat that says what the member owns; it owns at once what it is given. */
+  /** Sends one heartbeat with the owned partitions, and owns any new assignment immediately. */
   async beat(
     more: Partially<ConsumerGroupHeartbeatRequest> = {},
     version = 1

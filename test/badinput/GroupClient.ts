@@ -1,6 +1,6 @@
 /**
- * A member of a classic group as the tests of this folder need it: every request by itself, in whatever order, with whatever
- * identity. It remembers what it was told, as clients do.
+ * A classic group member that sends each request explicitly, in any order and with any identity. Like a real client, it
+ * remembers its member id and generation.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
@@ -28,7 +28,7 @@ import { IN_TIME } from "../support/Time.ts"
 import { Peer } from "./Peer.ts"
 import { utf8 } from "./Requests.ts"
 
-/** Asks for the coordinator once, which makes its topic. */
+/** Sends FindCoordinator once, which creates the offsets topic. */
 export const findCoordinator = async (peer: Peer): Promise<void> => {
   const found = await peer.call(FindCoordinatorApi, 3, { key: "any", keyType: 0 })
   expect(found.errorCode).toBe(ErrorCode.NONE)
@@ -63,7 +63,7 @@ export class GroupClient implements Disposable {
     }
   }
 
-  /** One JoinGroup, whatever it is answered. */
+  /** Sends one JoinGroup and does not retry. */
   async joinOnce(more: Partially<JoinGroupRequest> = {}, version = 9): Promise<JoinGroupResponse> {
     const answer = await this.peer.call(JoinGroupApi, version, this.joinRequest(more))
     const { errorCode, memberId, generationId } = answer
@@ -72,7 +72,7 @@ export class GroupClient implements Disposable {
     return answer
   }
 
-  /** Joins as a client does, twice if it has to. */
+  /** Joins like a real client: a second time after MEMBER_ID_REQUIRED. */
   async join(more: Partially<JoinGroupRequest> = {}): Promise<JoinGroupResponse> {
     const answer = await this.joinOnce(more)
     return answer.errorCode === ErrorCode.MEMBER_ID_REQUIRED ? this.joinOnce(more) : answer
@@ -107,7 +107,7 @@ export class GroupClient implements Disposable {
     return (answer.errorCode === ErrorCode.NONE ? answer.members[0]!.errorCode : answer.errorCode) as ErrorCode
   }
 
-  /** The code of each partition. */
+  /** Commits offsets and returns the error code of each partition. */
   async commit(
     topic: string,
     offsets: ReadonlyArray<{ readonly partition: number; readonly offset: number; readonly metadata?: string | null }>,
@@ -135,7 +135,7 @@ export class GroupClient implements Disposable {
     return answer.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode as ErrorCode))
   }
 
-  /** `topic-partition` → offset of everything that the group has committed. */
+  /** Returns the group's committed offsets by `topic-partition`. */
   async committed(): Promise<ReadonlyMap<string, number>> {
     const answer = await this.peer.call(OffsetFetchApi, 7, { groupId: this.groupId, topics: null })
     expect(answer.errorCode).toBe(ErrorCode.NONE)
@@ -160,7 +160,7 @@ export class GroupClient implements Disposable {
   }
 }
 
-/** Members that are one stable generation, the first one its leader; `more`: what each of them joins with. */
+/** Returns the members of a stable generation, the leader first. `more` has extra JoinGroup fields for each member. */
 export const stableGroup = async (
   port: number,
   groupId: string,

@@ -1,5 +1,5 @@
 /**
- * A whole node in this process whose listener can be looked into: what no client can see, the memory that requests hold.
+ * An in-process node that exposes its internals, such as the memory that requests hold.
  */
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
@@ -17,7 +17,7 @@ export interface OpenNode extends AsyncDisposable {
   readonly metadata: MetadataStore["Service"]
   readonly partitions: Partitions["Service"]
   readonly groups: GroupCoordinator["Service"]
-  /** What the node has logged; as long as only errors are asked for, a defect of ours, whatever was sent. */
+  /** The node's log lines. At the log level "error", any line indicates a bug, whatever the client sent. */
   readonly errors: ReadonlyArray<string>
 }
 
@@ -55,7 +55,7 @@ export const openNode = async (
   }
 }
 
-/** Nobody is connected but `open`, nothing is held, and nothing failed that a client could not be blamed for. */
+/** Expects that only `open` connections remain, no memory is held, and the broker had no internal failure. */
 export const expectNothingLeft = async ({ listener, groups, errors }: OpenNode, open: number): Promise<void> => {
   await vi.waitFor(() => expect(listener.stats.connectionsOpen).toBe(open), IN_TIME)
   await vi.waitFor(() => expect(listener.receivedBytesInUse()).toBe(0), IN_TIME)

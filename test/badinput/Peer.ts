@@ -1,8 +1,8 @@
 /**
- * A peer on the other end of a socket that may misbehave: typed calls in any version through our own codec, raw bytes,
- * silence. What no client library would send, this one does.
+ * A raw Kafka connection that can send what no client library would: typed requests in any version, arbitrary bytes, or
+ * nothing.
  *
- * Every wait ends with an answer or with the end of the connection; nothing here has a timer.
+ * Every wait ends with a response or a closed connection. There are no timers.
  */
 import { once } from "node:events"
 import { connect, type Socket } from "node:net"
@@ -10,7 +10,7 @@ import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
 
-/** The broker ended the connection before it answered. */
+/** The broker closed the connection before it responded. */
 export class ConnectionClosed extends Error {}
 
 interface Waiting {
@@ -20,7 +20,7 @@ interface Waiting {
 
 export class Peer implements Disposable {
   clientId: string | null = "badinput"
-  /** Completes when the broker has ended the connection. */
+  /** Resolves when the connection is closed. */
   readonly closed: Promise<void>
   isClosed = false
   readonly #socket: Socket
@@ -52,16 +52,17 @@ export class Peer implements Disposable {
     return peer
   }
 
-  /** One request, one answer. Rejects with `ConnectionClosed` when there is none. */
+  /** Sends a request and returns its response. Rejects with `ConnectionClosed` if there is no response. */
   async call<Req, Res>(api: Api<Req, Res>, version: number, value: Partially<Req>): Promise<Res> {
     const correlationId = this.ask(api, version, value)
     const frame = await this.frame()
     const answer = decodeResponse(api, version, frame, 0, frame.length)
-    if (answer.correlationId !== correlationId) throw new Error(`answer ${answer.correlationId} to ${correlationId}`)
+    if (answer.correlationId !== correlationId)
+      throw new Error(`expected correlation id ${correlationId}, but got ${answer.correlationId}`)
     return answer.value
   }
 
-  /** Sends a request; its answer is taken by `frame`. */
+  /** Sends a request. Read its response with `frame`. */
   ask<Req>(api: Api<Req, unknown>, version: number, value: Partially<Req>): number {
     const correlationId = ++this.#correlationId
     this.send(Buffer.concat(encodeRequestFrame(api, version, correlationId, this.clientId, value)))
@@ -72,12 +73,12 @@ export class Peer implements Disposable {
     this.#socket.write(bytes)
   }
 
-  /** Completes when the kernel has taken everything that was sent. */
+  /** Resolves when the kernel has accepted all bytes sent so far. */
   flushed(): Promise<void> {
     return new Promise((resolve) => this.#socket.write("", () => resolve()))
   }
 
-  /** The next answer, without its length. */
+  /** Returns the next response, without its length prefix. */
   frame(): Promise<Buffer> {
     const next = this.#unclaimed.shift()
     if (next !== undefined) return Promise.resolve(next)
@@ -85,7 +86,7 @@ export class Peer implements Disposable {
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }))
   }
 
-  /** Reads no more: what the broker sends fills the kernel's buffers and then its own. */
+  /** Stops reading, so responses fill the kernel's buffers and then the broker's. */
   stopReading(): void {
     this.#socket.pause()
   }

@@ -1,5 +1,5 @@
 /**
- * Requests that the tests of this folder send again and again, each as short as its test wants to read it.
+ * Shorthands for the requests that these tests send often.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
@@ -17,7 +17,7 @@ export interface Topic {
   readonly topicId: string
 }
 
-/** An int64 beyond 2^53: the fields are typed as number, and their writer takes a bigint too. */
+/** Passes an int64 beyond 2^53. The fields are typed as number, but their writer also accepts a bigint. */
 export const int64 = (value: bigint): number => value as unknown as number
 
 export const utf8 = (text: string): Uint8Array => Buffer.from(text)
@@ -53,14 +53,14 @@ export const deleteTopic = async (peer: Peer, { topicId }: Topic): Promise<void>
 
 export const NOW = Date.now()
 
-/** A batch of one record a value, each with the key "k". */
+/** Builds a batch with one record per value, each with the key "k". */
 export const batchOf = (values: ReadonlyArray<string>, options: BatchOptions = {}): Uint8Array =>
   buildBatch(
     values.map((value): RecordInput => ({ timestamp: NOW, key: utf8("k"), value: utf8(value) })),
     options
   )
 
-/** `batch` with other bytes at a place of its header, and the CRC that belongs to them. */
+/** Returns a patched copy of `batch` with a valid CRC. */
 export const patched = (batch: Uint8Array, patch: (view: DataView) => void): Uint8Array => {
   const bytes = batch.slice()
   patch(new DataView(bytes.buffer))
@@ -68,7 +68,7 @@ export const patched = (batch: Uint8Array, patch: (view: DataView) => void): Uin
   return bytes
 }
 
-/** A batch of an idempotent producer. */
+/** Builds a batch from an idempotent producer. */
 export const sequenced = (producerId: number, baseSequence: number, records = 1, producerEpoch = 0): Uint8Array =>
   batchOf(
     Array.from({ length: records }, (_, i) => `${producerId}:${baseSequence + i}`),
@@ -144,14 +144,14 @@ export const fetchOne = async (peer: Peer, topic: Topic, options: FetchOptions =
   return answer.responses[0]!.partitions[0]!
 }
 
-/** The batches in an answer, which must be whole and have the CRC that they claim. */
+/** Returns the batches of a response. Throws if a batch is incomplete or has an invalid CRC. */
 export const batchesIn = (answer: Pick<FetchAnswer, "records">): ReadonlyArray<Uint8Array> => {
   const records = answer.records ?? new Uint8Array(0)
   const batches: Array<Uint8Array> = []
   for (let at = 0; at < records.length; ) {
     const size = RecordBatch.sizeInBytes(records, at)
-    if (at + size > records.length) throw new Error("an answer ends with a piece of a batch")
-    if (!RecordBatch.verifyCrc(records, at)) throw new Error("an answer holds a batch with a wrong CRC")
+    if (at + size > records.length) throw new Error("a response ends with a partial batch")
+    if (!RecordBatch.verifyCrc(records, at)) throw new Error("a response has a batch with an invalid CRC")
     batches.push(records.slice(at, at + size))
     at += size
   }

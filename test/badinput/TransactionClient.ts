@@ -1,4 +1,4 @@
-/** A transactional producer that says each word of the protocol itself, in either generation. Tests only. */
+/** A transactional producer that sends each request explicitly, with transactions v1 or v2 (KIP-890). */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
@@ -11,7 +11,10 @@ import { decompress } from "@chronik-effect/server/io/Compression.ts"
 import type { Peer } from "./Peer.ts"
 import { batchesIn, batchOf, fetchOne, produceRequest, type Topic } from "./Requests.ts"
 
-/** Produce and EndTxn of a producer that lets its partitions join by themselves, and of one that tells the coordinator. */
+/**
+ * The Produce and EndTxn versions. A v1 producer adds partitions to the transaction explicitly, a v2 producer
+ * implicitly.
+ */
 const VERSIONS = { 1: { produce: 11, end: 4 }, 2: { produce: 12, end: 5 } } as const
 
 export class TransactionClient {
@@ -28,7 +31,7 @@ export class TransactionClient {
     this.generation = generation
   }
 
-  /** Comes again while a transaction before it ends. */
+  /** Initializes the producer id, and retries while the previous transaction is ending. */
   async initialize(transactionTimeoutMs = 60_000): Promise<ErrorCode> {
     await this.peer.call(FindCoordinatorApi, 3, { key: this.transactionalId, keyType: 1 })
     const { transactionalId } = this
@@ -72,7 +75,7 @@ export class TransactionClient {
     return errorCode
   }
 
-  /** The next batch there has a sequence beyond the one that is due. */
+  /** Skips sequence numbers, so the next batch for the partition leaves a gap. */
   skip({ name }: Topic, count = 1, partition = 0): void {
     const key = `${name}-${partition}`
     this.#sequences.set(key, (this.#sequences.get(key) ?? 0) + count)
@@ -87,7 +90,7 @@ export class TransactionClient {
   }
 }
 
-/** What a reader of committed records makes of a partition: each value, without those of aborted transactions. */
+/** Returns the values that a read_committed consumer sees in a partition. */
 export const committedValues = async (peer: Peer, topic: Topic, partition = 0): Promise<ReadonlyArray<string>> => {
   const answer = await fetchOne(peer, topic, { partition, isolationLevel: 1 })
   const starts = [...(answer.abortedTransactions ?? [])].sort((a, b) => a.firstOffset - b.firstOffset)

@@ -1,6 +1,6 @@
 /**
- * The ACL APIs on a broker without an authorizer: SECURITY_DISABLED for whatever is asked, and the end of the connection for
- * who sends the code "unknown", as Kafka does.
+ * The ACL APIs on a broker without an authorizer. As in Kafka, every request gets SECURITY_DISABLED, and the enum code
+ * UNKNOWN closes the connection.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeAclsApi } from "@chronik-effect/core/protocol/messages/29_DescribeAcls.ts"
@@ -36,7 +36,7 @@ const creation = {
   permissionType: 3
 }
 const { SECURITY_DISABLED } = ErrorCode
-/** Codes that Kafka does not know and takes for "something newer". */
+/** Codes that Kafka does not know and assumes to come from a newer client. */
 const STRANGE = [99, -1]
 
 describe("ACLs without an authorizer", () => {
@@ -52,7 +52,7 @@ describe("ACLs without an authorizer", () => {
     }
   })
 
-  test("CreateAcls: one answer a creation, in every version", async () => {
+  test("CreateAcls: one result per creation, in every version", async () => {
     using peer = await Peer.connect(broker.port)
     for (const version of [1, 2, 3]) {
       const creations = [creation, { ...creation, principal: "nonsense" }, { ...creation, resourceType: 99 }]
@@ -62,7 +62,7 @@ describe("ACLs without an authorizer", () => {
     }
   })
 
-  test("DeleteAcls: one answer a filter, in every version", async () => {
+  test("DeleteAcls: one result per filter, in every version", async () => {
     using peer = await Peer.connect(broker.port)
     for (const version of [1, 2, 3]) {
       const { filterResults } = await peer.call(DeleteAclsApi, version, {
@@ -76,7 +76,7 @@ describe("ACLs without an authorizer", () => {
     }
   })
 
-  test("the code 0 ends the connection, wherever it stands", async () => {
+  test("the code 0 in any field closes the connection", async () => {
     const closes = async (ask: (peer: Peer) => Promise<unknown>) => {
       using peer = await Peer.connect(broker.port)
       await expect(ask(peer)).rejects.toThrow(ConnectionClosed)

@@ -1,4 +1,7 @@
-/** What the log says of those who speak something else, or a protocol of long ago: the sentence has to name the setting. */
+/**
+ * The log message for a client that uses another protocol or an unsupported version. It must name the setting to
+ * change.
+ */
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { layer } from "@chronik-effect/server/Standalone.ts"
@@ -31,16 +34,16 @@ afterAll(async () => {
 const produce = (version: number) => Buffer.from([0, 0, 0, 11, 0, 0, 0, version, 0, 0, 0, 7, 0, 1, 0x78])
 
 test.each([
-  ["a health check by HTTP", Buffer.from("GET /health HTTP/1.1\r\n\r\n"), /uses HTTP.*open a TCP connection/],
-  ["a client set to TLS", Buffer.from("16030100f8010000f40303", "hex"), /uses TLS.*security\.protocol/],
-  ["a frame that is only too long", Buffer.from([0x7f, 0, 0, 0, 1]), /a request has a length of 2130706432 bytes/],
-  ["a client set to a broker of long ago", produce(2), /version 2 of Produce, requested by client x.*api_version/],
+  ["an HTTP health check", Buffer.from("GET /health HTTP/1.1\r\n\r\n"), /uses HTTP.*open a TCP connection/],
+  ["a client configured for TLS", Buffer.from("16030100f8010000f40303", "hex"), /uses TLS.*security\.protocol/],
+  ["a frame that is too long", Buffer.from([0x7f, 0, 0, 0, 1]), /a request has a length of 2130706432 bytes/],
+  ["a client pinned to an old broker version", produce(2), /version 2 of Produce, requested by client x.*api_version/],
   [
     "a client newer than the broker",
     produce(99),
     /version 99 of Produce, requested by client x, is not supported; ApiVersions lists the supported APIs and versions\./
   ]
-])("%s is told apart", async (_, bytes, sentence) => {
+])("logs a specific reason for %s", async (_, bytes, sentence) => {
   lines.length = 0
   using peer = await Peer.connect(port)
   peer.send(bytes)

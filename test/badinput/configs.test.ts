@@ -1,6 +1,6 @@
 /**
- * Configs that cannot be, over a real socket: the code of each rule, nothing changed where one is broken, and bounds on what one
- * request may ask for.
+ * Invalid config changes over a real socket: the error code of each rule, no change after an error, and the limits per
+ * request.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
@@ -48,7 +48,7 @@ const alter = async (resourceType: number, resourceName: string, ...changes: Rea
   return answer.responses[0]!
 }
 
-/** Everything that was set for a resource. */
+/** Returns the configs that are set explicitly on a resource. */
 const setOf = async (resourceType: number, resourceName: string) => {
   const answer = await peer.call(DescribeConfigsApi, 4, {
     resources: [{ resourceType, resourceName, configurationKeys: null }]
@@ -64,21 +64,21 @@ const CASES: ReadonlyArray<Case> = [
   ["a segment below 1 MiB", ErrorCode.INVALID_CONFIG, TOPIC, "t", ["segment.bytes", 0, "1048575"]],
   ["a policy that does not exist", ErrorCode.INVALID_CONFIG, TOPIC, "t", ["cleanup.policy", 0, "shrink"]],
   [
-    "a least lag above the greatest",
+    "a minimum lag above the maximum",
     ErrorCode.INVALID_CONFIG,
     TOPIC,
     "t",
     ["min.compaction.lag.ms", 0, "10"],
     ["max.compaction.lag.ms", 0, "9"]
   ],
-  ["a key that no topic has", ErrorCode.INVALID_CONFIG, TOPIC, "t", ["no.such", 0, "1"]],
+  ["an unknown topic key", ErrorCode.INVALID_CONFIG, TOPIC, "t", ["no.such", 0, "1"]],
   ["a key without a name", ErrorCode.INVALID_CONFIG, TOPIC, "t", ["", 0, "1"]],
   ["an APPEND to a number", ErrorCode.INVALID_CONFIG, TOPIC, "t", ["retention.ms", 2, "1"]],
   ["a SET of null", ErrorCode.INVALID_REQUEST, TOPIC, "t", ["retention.ms", 0, null]],
   ["an operation that does not exist", ErrorCode.INVALID_REQUEST, TOPIC, "t", ["retention.ms", 4, "1"]],
   ["a key twice", ErrorCode.INVALID_REQUEST, TOPIC, "t", ["retention.ms", 0, "1"], ["retention.ms", 1, null]],
   [
-    "a good change beside a bad one",
+    "a valid change together with an invalid one",
     ErrorCode.INVALID_CONFIG,
     TOPIC,
     "t",
@@ -86,27 +86,33 @@ const CASES: ReadonlyArray<Case> = [
     ["preallocate", 0, "?"]
   ],
   ["a topic that does not exist", ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, TOPIC, "nope", ["retention.ms", 0, "1"]],
-  ["a topic's name that cannot be", ErrorCode.INVALID_TOPIC_EXCEPTION, TOPIC, "a\u0000b", ["retention.ms", 0, "1"]],
+  ["an invalid topic name", ErrorCode.INVALID_TOPIC_EXCEPTION, TOPIC, "a\u0000b", ["retention.ms", 0, "1"]],
   ["all topics at once", ErrorCode.INVALID_REQUEST, TOPIC, "", ["retention.ms", 0, "1"]],
-  ["a broker's key that is fixed", ErrorCode.INVALID_REQUEST, BROKER, "", ["num.partitions", 0, "3"]],
+  ["a read-only broker key", ErrorCode.INVALID_REQUEST, BROKER, "", ["num.partitions", 0, "3"]],
   ["a broker's value of the wrong type", ErrorCode.INVALID_REQUEST, BROKER, "", ["log.retention.ms", 0, "x"]],
-  ["a key of one broker for all", ErrorCode.INVALID_REQUEST, BROKER, "", ["sasl.enabled.mechanisms", 0, "PLAIN"]],
+  ["a per-broker key for all brokers", ErrorCode.INVALID_REQUEST, BROKER, "", ["sasl.enabled.mechanisms", 0, "PLAIN"]],
   ["a secret", ErrorCode.INVALID_REQUEST, BROKER, "1", ["ssl.keystore.password", 0, "secret"]],
   ["another broker", ErrorCode.INVALID_REQUEST, BROKER, "2", ["log.retention.ms", 0, "1"]],
-  ["a broker that is no number", ErrorCode.INVALID_REQUEST, BROKER, "one", ["log.retention.ms", 0, "1"]],
+  ["a broker id that is not a number", ErrorCode.INVALID_REQUEST, BROKER, "one", ["log.retention.ms", 0, "1"]],
   ["an APPEND to a broker's number", ErrorCode.INVALID_CONFIG, BROKER, "", ["log.retention.ms", 2, "1"]],
   ["a level that does not exist", ErrorCode.INVALID_CONFIG, LOGGER, "1", ["root", 0, "LOUD"]],
   ["a logger that does not exist", ErrorCode.INVALID_CONFIG, LOGGER, "1", ["org.other", 0, "INFO"]],
-  ["the end of the root logger", ErrorCode.INVALID_REQUEST, LOGGER, "1", ["root", 1, null]],
+  ["deleting the root logger", ErrorCode.INVALID_REQUEST, LOGGER, "1", ["root", 1, null]],
   ["loggers of another broker", ErrorCode.INVALID_REQUEST, LOGGER, "2", ["root", 0, "INFO"]],
   ["an interval out of bounds", ErrorCode.INVALID_REQUEST, METRICS, "m", ["interval.ms", 0, "1"]],
   ["a selector that does not exist", ErrorCode.INVALID_CONFIG, METRICS, "m", ["match", 0, "planet=earth"]],
   ["an unknown key of client metrics", ErrorCode.INVALID_REQUEST, METRICS, "m", ["no.such", 0, "1"]],
   ["a subscription without a name", ErrorCode.INVALID_REQUEST, METRICS, "", ["interval.ms", 0, "1000"]],
-  ["a session below the broker's least", ErrorCode.INVALID_CONFIG, GROUP, "g", ["consumer.session.timeout.ms", 0, "1"]],
+  [
+    "a session timeout below the broker's minimum",
+    ErrorCode.INVALID_CONFIG,
+    GROUP,
+    "g",
+    ["consumer.session.timeout.ms", 0, "1"]
+  ],
   ["an unknown key of a group", ErrorCode.INVALID_CONFIG, GROUP, "g", ["no.such", 0, "1"]],
   ["a group without a name", ErrorCode.INVALID_REQUEST, GROUP, "", ["consumer.session.timeout.ms", 0, "50000"]],
-  ["a resource of no type", ErrorCode.INVALID_REQUEST, 3, "t", ["retention.ms", 0, "1"]]
+  ["an unsupported resource type", ErrorCode.INVALID_REQUEST, 3, "t", ["retention.ms", 0, "1"]]
 ]
 
 describe("a change that breaks a rule", () => {
@@ -123,11 +129,11 @@ describe("a change that breaks a rule", () => {
   }
 })
 
-describe("a request that asks for too much", () => {
+describe("an oversized request", () => {
   const many = (count: number) =>
     Array.from({ length: count }, (_, n) => ({ resourceType: TOPIC, resourceName: `nope${n}`, configs: [] }))
 
-  test("10,000 resources are judged one by one; one more and none is", async () => {
+  test("10,000 resources are validated one by one, and 10,001 are all rejected", async () => {
     for (const api of [AlterConfigsApi, IncrementalAlterConfigsApi]) {
       const most = await peer.call(api, 1, { resources: many(10_000), validateOnly: false })
       expect(new Set(most.responses.map((r) => r.errorCode))).toEqual(new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]))
@@ -147,7 +153,7 @@ describe("a request that asks for too much", () => {
     expect(await setOf(BROKER, "")).toEqual([])
   })
 
-  test("a list that grows by APPEND ends where it can still be shown", async () => {
+  test("APPEND cannot grow a list beyond the size that can be described", async () => {
     await createTopic(peer, "grows")
     const name = "follower.replication.throttled.replicas"
     const append = (from: number) =>
@@ -159,7 +165,7 @@ describe("a request that asks for too much", () => {
     expect((await setOf(TOPIC, "grows"))[0]!.length).toBeGreaterThan(20_000)
   })
 
-  test("control characters come back harmless", async () => {
+  test("control characters are not echoed in error messages", async () => {
     const harmless = (text: string | null) => expect(/\p{Cc}/u.test(text ?? "\n")).toBe(false)
     harmless((await alter(TOPIC, "t", ["compression.type", 0, "\u001b[2Jzip\u0000\n"])).errorMessage)
     harmless((await alter(TOPIC, "t", ["a\u0007", 0, "1"])).errorMessage)
@@ -173,7 +179,7 @@ test("ListConfigResources of a type that does not exist lists nothing", async ()
   expect(answer).toMatchObject({ errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] })
 })
 
-test("DescribeCluster of controllers, or of what does not exist, is told what it asked", async () => {
+test("DescribeCluster rejects the controller endpoint type and unknown types", async () => {
   for (const [endpointType, code] of [
     [2, ErrorCode.MISMATCHED_ENDPOINT_TYPE],
     [7, ErrorCode.UNSUPPORTED_ENDPOINT_TYPE]

@@ -1,5 +1,5 @@
 /**
- * Configs that change what a node does, seen from outside: each with a value that is not its default.
+ * The effect of non-default config values, as a client sees it.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
@@ -25,8 +25,8 @@ afterAll(async () => {
   await node[Symbol.asyncDispose]()
 })
 
-describe("configs at work", () => {
-  test("listeners and advertised.listeners are the addresses that the node has", async () => {
+describe("effective configs", () => {
+  test("listeners and advertised.listeners show the node's actual addresses", async () => {
     const names = ["advertised.listeners", "listeners"]
     const answer = await peer.call(DescribeConfigsApi, 4, {
       resources: [{ resourceType: BROKER, resourceName: "1", configurationKeys: names }]
@@ -49,7 +49,7 @@ describe("configs at work", () => {
     await vi.waitFor(async () => expect((await produce(peer, topic, sequenced(7, 9))).errorCode).toBe(0), IN_TIME)
   })
 
-  test("fetch.max.bytes bounds an answer, which still holds one whole batch", async () => {
+  test("fetch.max.bytes limits a response, which still holds one whole batch", async () => {
     const topic = await createTopic(peer, "many")
     for (const size of [900, 900, 900, 5000]) await produce(peer, topic, batchOf(["x".repeat(size)]))
     expect(batchesIn(await fetchOne(peer, topic))).toHaveLength(2)
@@ -59,7 +59,7 @@ describe("configs at work", () => {
   test.each([
     ["gzip", 1, 9],
     ["zstd", -50, 19]
-  ])("compression.%s.level: %i takes more room than %i", async (codec, low, high) => {
+  ])("compression.%s.level: %i uses more space than %i", async (codec, low, high) => {
     const text = Array.from({ length: 3000 }, (_, i) => `${(i * 7919) % 1000} and ${(i * i) % 777};`).join("")
     const sizes: Array<number> = []
     for (const level of [low, high]) {

@@ -1,6 +1,6 @@
 /**
- * The coordinators' topics are what they must be, whoever is the first to name them: here tools and consumers that want to read them, and an
- * operator who makes them by hand.
+ * The coordinators' internal topics get the right settings however they are created: by a Metadata request from a tool
+ * or consumer, or explicitly by an operator.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -21,7 +21,7 @@ const described = async (peer: Peer, name: string) => {
   return { partitions: topics[0]!.partitions.length, ...Object.fromEntries(values) }
 }
 
-test("a request for their metadata makes them with their own settings", async () => {
+test("a Metadata request creates the internal topics with their own settings", async () => {
   await using broker = await startBroker()
   using peer = await Peer.connect(broker.port)
   expect(await Promise.all(TOPICS.map((name) => described(peer, name)))).toEqual([
@@ -30,7 +30,7 @@ test("a request for their metadata makes them with their own settings", async ()
   ])
 })
 
-test("what an operator says counts, and what he leaves open is theirs", async () => {
+test("an operator's settings take precedence, and the internal defaults fill in the rest", async () => {
   await using broker = await startBroker()
   using peer = await Peer.connect(broker.port)
   await createTopic(peer, TOPICS[0]!, { "compression.type": "gzip" }, 7)

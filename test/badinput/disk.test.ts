@@ -1,7 +1,8 @@
 /**
- * Disks that are full, that lie, and directories that are not ours: real processes on real files.
+ * Full disks, corrupt files and foreign data directories, with real processes on real files.
  *
- * A full disk is a small tmpfs; where it cannot be mounted (not root, no such file system) those tests are skipped and say so.
+ * The full disk is a small tmpfs. If it cannot be mounted (not root, or no such file system), those tests are skipped
+ * with a note.
  */
 import { execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
@@ -68,7 +69,7 @@ const peerOf = async (broker: BrokerProcess): Promise<Peer> => {
   return peer
 }
 
-/** Values that cannot be mistaken for one another, nor for a shifted copy. */
+/** Returns a value that differs from every other value, and from a shifted copy of itself. */
 const textOf = (index: number, bytes: number): string => {
   const word = `${String(index).padStart(8, "0")}-`
   return word.repeat(Math.ceil(bytes / word.length)).slice(0, bytes)
@@ -80,7 +81,7 @@ const valuesOf = (batch: Uint8Array): ReadonlyArray<string> => {
   return records.map((record) => Buffer.from(record.value ?? []).toString())
 }
 
-/** Everything that a topic holds, one value an offset; fails at the first error code. */
+/** Returns all values of a topic, one per offset. Fails at the first error code. */
 const readAll = async (peer: Peer, topic: Topic): Promise<ReadonlyArray<string>> => {
   const values: Array<string> = []
   const end = await latestOffset(peer, topic)
@@ -101,7 +102,7 @@ const expectServing = async (peer: Peer, topic: Topic): Promise<void> => {
   expect((await fetchOne(peer, topic)).errorCode).toBe(0)
 }
 
-/** The command line, run to its end: what it said and how it ended. */
+/** Runs `serve` until it exits, and returns its exit code and output. */
 const serve = async (
   dataDir: string,
   port: number
@@ -110,7 +111,7 @@ const serve = async (
   let output = ""
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (text: Buffer) => (output += text))
   cleanups.push(() => child.kill("SIGKILL"))
-  // A start that should be refused and is not says so by its banner.
+  // The banner means that a start that should have failed has succeeded.
   child.stdout.on("data", () => output.includes(" ready in ") && child.kill("SIGKILL"))
   const [code] = (await once(child, "exit")) as [number | null]
   return { code, output }
@@ -145,12 +146,12 @@ const fillToTheBrim = (path: string): void => {
   }
 }
 
-/** Hundreds of megabytes go in and out: on a busy machine that takes its time. */
+/** These tests write and read hundreds of megabytes, which is slow on a busy host. */
 const FULL_DISK_MS_MAX = 120_000
 
 describe("a full disk", () => {
   test(
-    "refuses produces, serves all else, loses nothing, and goes on when there is room",
+    "rejects produce requests, serves all others, loses nothing, and resumes when there is space",
     async ({ skip }) => {
       const disk = tmpfs(400)
       if (disk === undefined) return skip("a tmpfs cannot be mounted here")
@@ -185,15 +186,15 @@ describe("a full disk", () => {
       expect(await produceUntilRefused()).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
       expect(acknowledged.length).toBeGreaterThan(20)
       await expectServing(peer, topic)
-      // The settler may have had a little room left, and have made some: it is refused again.
+      // The flusher may have had a little space left and freed some more, so fill the disk again.
       expect(await produceUntilRefused()).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
 
-      // The control plane has room of its own.
+      // The control plane has reserved space.
       const other = await createTopic(peer, "made-on-a-full-disk")
       expect((await produce(peer, other, batchOf([textOf(0, bytes)]))).errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
 
       await broker.end("SIGKILL")
-      // Where not one byte is free it starts from what it has kept for that, once and again.
+      // With no free bytes at all, the broker starts from its reserve, repeatedly.
       fillToTheBrim(join(disk, "crumbs"))
       for (let i = 0; i < 2; i++) {
         await broker.start()
@@ -221,7 +222,7 @@ describe("a full disk", () => {
     FULL_DISK_MS_MAX
   )
 
-  test("that is full already at the first start is one clear sentence", async ({ skip }) => {
+  test("at the first start gives a clear error", async ({ skip }) => {
     const disk = tmpfs(8)
     if (disk === undefined) return skip("a tmpfs cannot be mounted here")
     fill(join(disk, "filler"), 7)
@@ -231,7 +232,7 @@ describe("a full disk", () => {
   })
 })
 
-/** Walks the files of a directory tree. */
+/** Lists the files of a directory tree. */
 const filesIn = (path: string): ReadonlyArray<string> =>
   readdirSync(path, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -247,7 +248,7 @@ const flipBit = (path: string, position: number): void => {
 }
 
 describe("a flipped bit", () => {
-  test("in a settled segment: an error for what it hit, never wrong data, and all else is served", async () => {
+  test("in a flushed segment: the affected batch fails, no wrong data is returned, and the rest is served", async () => {
     const dataDir = directory()
     const broker = await brokerOn(dataDir)
     await broker.start()
@@ -256,7 +257,7 @@ describe("a flipped bit", () => {
     const other = await createTopic(peer, "other")
     await produce(peer, other, batchOf(["untouched"]))
     const bytes = 900_000
-    // More than a WAL segment, so that the first ones are rewritten into files.
+    // More than one WAL segment, so that the first batches are flushed to segment files.
     for (let i = 0; i < 100; i++) {
       expect((await produce(peer, topic, batchOf([textOf(i, bytes)]), { acks: 1 })).errorCode).toBe(0)
     }
@@ -288,20 +289,20 @@ describe("a flipped bit", () => {
     }
     const codes: Array<number> = []
     for (let offset = 0; offset < 100; offset++) {
-      // One batch at a time, so that what is refused is exactly what was hit.
+      // Fetches one batch at a time, so that only the corrupt batch fails.
       const answer = await fetchOne(peer, topic, { offset, maxBytes: 1 })
       right(answer)
       codes.push(answer.errorCode)
     }
     expect(codes[5]).not.toBe(ErrorCode.NONE)
     expect(codes.filter((code) => code !== ErrorCode.NONE)).toHaveLength(1)
-    // A read across it may end before it or fail, but holds nothing false.
+    // A read across the corrupt batch may stop before it or fail, but must not return wrong data.
     right(await fetchOne(peer, topic, { offset: 0, maxBytes: 12 * MIB }))
     expect(await readAll(peer, other)).toEqual(["untouched"])
     expect((await produce(peer, topic, batchOf(["on"]))).errorCode).toBe(0)
   })
 
-  test("in the header of a settled batch: never wrong data either", async () => {
+  test("in the header of a flushed batch: no wrong data is returned", async () => {
     const dataDir = directory()
     const broker = await brokerOn(dataDir)
     await broker.start()
@@ -316,7 +317,7 @@ describe("a flipped bit", () => {
     await broker.end("SIGTERM")
     const damaged = logs()[0]!
     const batchBytes = RecordBatch.sizeInBytes(readFileSync(damaged).subarray(0, 61), 0)
-    // Length, base offset, magic, count: none of them is trusted by itself.
+    // The broker must not trust the length, base offset, magic or count on its own.
     flipBit(damaged, 3 * batchBytes + RecordBatch.BATCH_LENGTH_AT + 1)
     flipBit(damaged, 7 * batchBytes + RecordBatch.BASE_OFFSET_AT + 7)
     flipBit(damaged, 9 * batchBytes + RecordBatch.MAGIC_AT)
@@ -336,7 +337,10 @@ describe("a flipped bit", () => {
 })
 
 describe("the WAL", () => {
-  /** A data directory after a kill, with 50 acknowledged records; the place of the n-th of them in its WAL. */
+  /**
+   * Creates a data directory with 50 acknowledged records and kills the broker. `placeOf` returns a record's position
+   * in the WAL.
+   */
   const killed = async () => {
     const dataDir = directory()
     const broker = await brokerOn(dataDir)
@@ -350,7 +354,7 @@ describe("the WAL", () => {
     return { dataDir, broker, topic, walPath, placeOf }
   }
 
-  test("a flipped bit in the middle refuses the start by name", async () => {
+  test("a flipped bit in the middle fails the start, and the error names the file", async () => {
     const { dataDir, broker, walPath, placeOf } = await killed()
     flipBit(walPath, placeOf(25) + 50)
     const { code, output } = await serve(dataDir, broker.port)
@@ -359,7 +363,7 @@ describe("the WAL", () => {
     expect(output).toMatch(/damaged|corrupt|checksum/i)
   })
 
-  test("a torn tail is cut, and everything before it is there", async () => {
+  test("a torn tail is truncated, and everything before it is kept", async () => {
     const { broker, topic, walPath, placeOf } = await killed()
     const file = openSync(walPath, "r+")
     writeSync(file, Buffer.alloc(8000), 0, 8000, placeOf(49) + 200)
@@ -373,7 +377,7 @@ describe("the WAL", () => {
 })
 
 describe("a data directory", () => {
-  test("in use by another process is refused, and the process is named", async () => {
+  test("in use by another process is rejected, and the error names the process", async () => {
     const dataDir = directory()
     const broker = await brokerOn(dataDir)
     await broker.start()
@@ -384,7 +388,7 @@ describe("a data directory", () => {
     expect((await peer.call(ApiVersionsApi, 0, {})).errorCode).toBe(0)
   })
 
-  test("of somebody else is refused and left as it is", async () => {
+  test("with unrelated files is rejected and left unchanged", async () => {
     const dataDir = directory()
     writeFileSync(join(dataDir, "thesis.txt"), "years of work")
     const { code, output } = await serve(dataDir, await freePort())
@@ -394,14 +398,14 @@ describe("a data directory", () => {
   })
 
   test.each([
-    ["no JSON", "{"],
+    ["not JSON", "{"],
     ["empty", ""],
     ["another node's", undefined]
-  ])("with a node.json that is %s is refused by name", async (what, text) => {
+  ])("with a node.json that is %s is rejected, and the error says why", async (what, text) => {
     const dataDir = directory()
     const broker = await brokerOn(dataDir)
     await broker.start()
-    // The port is open before the directory is made: an answer says that all is there.
+    // The port opens before the directory is created. A response shows that the directory is complete.
     await (await peerOf(broker)).call(ApiVersionsApi, 0, {})
     await broker.end("SIGTERM")
     const path = join(dataDir, "node.json")
@@ -416,7 +420,7 @@ describe("a data directory", () => {
   })
 })
 
-test("a port that is taken: one sentence, exit code ≠ 0", async () => {
+test("a port in use gives a one-line error and a non-zero exit code", async () => {
   const holder = createServer().listen(0, "127.0.0.1")
   cleanups.push(() => holder.close())
   await once(holder, "listening")
@@ -435,7 +439,7 @@ test.each(["SIGINT", "SIGTERM"] as const)("%s exits with 0 although clients are 
   const others = await Promise.all(Array.from({ length: 50 }, () => peerOf(broker)))
   for (const other of others)
     other.ask(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 600_000 }))
-    // Half a frame, and nothing at all, from two more.
+    // One more connection sends half a frame, and another sends nothing.
   ;(await peerOf(broker)).send(Buffer.from([0, 0, 1]))
   await peerOf(broker)
   await Promise.all(others.map((other) => other.flushed()))

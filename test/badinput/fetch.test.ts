@@ -1,5 +1,5 @@
 /**
- * Fetch, as consumers of all ages and as an enemy send it: sizes, waiting, sessions, epochs, and what wakes whom.
+ * Valid and malformed Fetch requests in all versions: size limits, long polling, sessions and epochs.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -44,7 +44,7 @@ afterAll(async () => {
 
 const freshTopic = (partitions = 1): Promise<Topic> => createTopic(peer, `fetch-${++names}`, {}, partitions)
 
-/** A topic with batches of these numbers of records, whose values are as long as given. */
+/** Creates a topic with one batch per entry of `batches`, which gives its number of records. */
 const filledTopic = async (batches: ReadonlyArray<number>, valueBytes = 10): Promise<Topic> => {
   const topic = await freshTopic()
   for (const records of batches) {
@@ -57,7 +57,7 @@ const filledTopic = async (batches: ReadonlyArray<number>, valueBytes = 10): Pro
 const baseOffsets = (answer: Parameters<typeof batchesIn>[0]) =>
   batchesIn(answer).map((batch) => RecordBatch.baseOffset(batch, 0))
 
-describe("what one fetch gets", () => {
+describe("a single fetch", () => {
   test("in every version: the records, the watermarks, no session", async () => {
     const topic = await filledTopic([1, 2])
     for (let version = 4; version <= 18; version++) {
@@ -125,11 +125,11 @@ describe("what one fetch gets", () => {
     expect(await code(0)).toBe(ErrorCode.NONE)
     expect(await code(1)).toBe(ErrorCode.UNKNOWN_LEADER_EPOCH)
     expect(await code(0x7fffffff)).toBe(ErrorCode.UNKNOWN_LEADER_EPOCH)
-    // Below the current epoch 0 there is only "none", and in a fetch Kafka takes any negative number for it.
+    // The only epoch below 0 is "none", and in a fetch Kafka treats any negative number as none.
     expect(await code(-2)).toBe(ErrorCode.NONE)
   })
 
-  test("the epoch of the last fetched record: a known one serves, one that has not begun cannot be ours", async () => {
+  test("lastFetchedEpoch: a known epoch is served, and a future epoch is out of range", async () => {
     const topic = await filledTopic([3])
     const answer = await fetchOne(peer, topic, { lastFetchedEpoch: 0, offset: 2 })
     expect(answer).toMatchObject({ errorCode: 0, divergingEpoch: { epoch: -1, endOffset: -1 } })
@@ -139,7 +139,8 @@ describe("what one fetch gets", () => {
       expect(unknown.errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
       expect(baseOffsets(unknown)).toEqual([])
     }
-    // Beyond the end it is told where that is; without the epoch, only that it is out of range.
+    // Beyond the log end, the response has the diverging epoch. Without lastFetchedEpoch, it has only
+    // OFFSET_OUT_OF_RANGE.
     const beyond = await fetchOne(peer, topic, { lastFetchedEpoch: 0, offset: 4 })
     expect(beyond).toMatchObject({ errorCode: 0, divergingEpoch: { epoch: 0, endOffset: 3 } })
     expect((await fetchOne(peer, topic, { offset: 4 })).errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
@@ -150,7 +151,7 @@ describe("what one fetch gets", () => {
   })
 })
 
-test("after an unsafe crash: a new leader epoch, old ones are fenced, and where the logs part is told", async () => {
+test("after an unsafe crash: a new leader epoch starts, old epochs are fenced, and divergence is reported", async () => {
   const node = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "error", "--unsafe-no-fsync"])
   try {
     await node.start()
@@ -167,7 +168,7 @@ test("after an unsafe crash: a new leader epoch, old ones are fenced, and where 
     const current = await fetchOne(after, topic, { currentLeaderEpoch: 1, lastFetchedEpoch: 1, offset: kept })
     expect(current).toMatchObject({ errorCode: 0, divergingEpoch: { epoch: -1 } })
     expect(batchesIn(current).map((batch) => RecordBatch.partitionLeaderEpoch(batch, 0))).toEqual([1])
-    // Somebody who read on in epoch 0 beyond where it ended.
+    // A consumer that had read past the end of epoch 0.
     const parted = await fetchOne(after, topic, { lastFetchedEpoch: 0, offset: kept + 1 })
     expect(parted).toMatchObject({ errorCode: 0, divergingEpoch: { epoch: 0, endOffset: kept } })
     expect(batchesIn(parted)).toEqual([])
@@ -192,7 +193,7 @@ test("after an unsafe crash: a new leader epoch, old ones are fenced, and where 
 })
 
 describe("sizes", () => {
-  test("the first batch comes whole, however small the limits", async () => {
+  test("the first batch is returned whole, however small the limits", async () => {
     const topic = await filledTopic([1, 1], 5000)
     for (const limits of [{ maxBytes: 1 }, { partitionMaxBytes: 1 }, { maxBytes: 0, partitionMaxBytes: 0 }]) {
       expect(baseOffsets(await fetchOne(peer, topic, limits))).toEqual([0])
@@ -200,7 +201,7 @@ describe("sizes", () => {
     expect(baseOffsets(await fetchOne(peer, topic, { offset: 1, maxBytes: 1 }))).toEqual([1])
   })
 
-  test("negative limits neither break nor flood", async () => {
+  test("negative limits return at most one batch", async () => {
     const topic = await filledTopic([1, 1], 5000)
     for (const limits of [
       { maxBytes: -1 },
@@ -211,7 +212,7 @@ describe("sizes", () => {
     }
   })
 
-  test("batches are cut off at a whole one", async () => {
+  test("the response ends at a batch boundary", async () => {
     const topic = await filledTopic([1, 1, 1, 1], 1000)
     expect(baseOffsets(await fetchOne(peer, topic, { partitionMaxBytes: 2500 }))).toEqual([0, 1])
     expect(baseOffsets(await fetchOne(peer, topic, { maxBytes: 3500 }))).toEqual([0, 1, 2])
@@ -249,7 +250,7 @@ describe("sizes", () => {
 })
 
 describe("waiting", () => {
-  test("a fetch at the end parks and is woken by a commit", async () => {
+  test("a fetch at the log end waits and is woken by a commit", async () => {
     const topic = await filledTopic([1])
     using waiter = await Peer.connect(broker.port)
     const waiting = fetchOne(waiter, topic, { offset: 1, maxWaitMs: NO_WAIT_LIMIT_MS })
@@ -257,7 +258,7 @@ describe("waiting", () => {
     expect(baseOffsets(await waiting)).toEqual([1])
   })
 
-  test("min.bytes holds until enough has come; the wait ends with what there is", async () => {
+  test("min.bytes waits for enough data, and a timeout returns what is available", async () => {
     const topic = await freshTopic()
     using waiter = await Peer.connect(broker.port)
     const waiting = fetchOne(waiter, topic, { minBytes: 3000, maxWaitMs: NO_WAIT_LIMIT_MS })
@@ -270,7 +271,7 @@ describe("waiting", () => {
     expect(performance.now() - started).toBeGreaterThanOrEqual(145)
   })
 
-  test("no wait, no bytes asked for, no partitions, or an error: answered at once", async () => {
+  test("responds immediately with no wait time, no min.bytes, no partitions, or an error", async () => {
     const topic = await freshTopic()
     const forever = { maxWaitMs: 0x7fffffff, minBytes: 1 << 20 }
     expect((await fetchOne(peer, topic, { ...forever, maxWaitMs: -1 })).errorCode).toBe(0)
@@ -281,12 +282,12 @@ describe("waiting", () => {
     expect((await peer.call(FetchApi, 12, request)).responses).toHaveLength(2)
   })
 
-  test("a deletion wakes a parked fetch with an error", async () => {
+  test("a deletion wakes a waiting fetch with an error", async () => {
     for (const version of [12, 17]) {
       const topic = await freshTopic()
       using waiter = await Peer.connect(broker.port)
       const waiting = fetchOne(waiter, topic, { version, maxWaitMs: NO_WAIT_LIMIT_MS })
-      // Answered only after the fetch before it on another partition of the same connection is under way.
+      // A round trip, so that the waiting fetch is in progress before the topic is deleted.
       await fetchOne(peer, topic)
       await deleteTopic(peer, topic)
       const expected = version >= 13 ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -294,12 +295,12 @@ describe("waiting", () => {
     }
   })
 
-  test("a parked fetch holds back the answers behind it, and nothing of another connection", async () => {
+  test("a waiting fetch delays later responses on its own connection only", async () => {
     const topic = await freshTopic()
     using waiter = await Peer.connect(broker.port)
     const order: Array<string> = []
     const parked = fetchOne(waiter, topic, { maxWaitMs: NO_WAIT_LIMIT_MS }).then(() => order.push("parked"))
-    // Of another partition: this answer is ready at once and must wait for its turn.
+    // A fetch for another partition: its response is ready immediately, but must wait for the earlier response.
     const behind = fetchOne(waiter, topic, { partition: 7 }).then(() => order.push("behind"))
     await fetchOne(peer, topic)
     order.push("elsewhere")
@@ -350,7 +351,7 @@ describe("incremental sessions", () => {
       r.partitions.map((p) => [r.topic, p.partitionIndex, p.errorCode, batchesIn(p).length])
     )
 
-  test("only news is told, and it is told once", async () => {
+  test("only changed partitions are returned, and only once", async () => {
     const a = await filledTopic([1])
     const b = await filledTopic([1])
     const first = await ask(0, 0, [one(a, 0), one(b, 0)])
@@ -364,14 +365,15 @@ describe("incremental sessions", () => {
     expect(named(await ask(sessionId, 1, [one(a, 1), one(b, 1)]))).toEqual([])
     await produce(peer, b, batchOf(["news"]))
     expect(named(await ask(sessionId, 2, []))).toEqual([[b.name, 0, 0, 1]])
-    // Not told where the next fetch begins, the broker serves the same again: it is still below the watermark.
+    // Without a new fetch offset, the broker returns the same batch again, because it is still below the high
+    // watermark.
     expect(named(await ask(sessionId, 3, []))).toEqual([[b.name, 0, 0, 1]])
     expect(named(await ask(sessionId, 4, [one(b, 2)]))).toEqual([])
     await ask(sessionId, -1, [])
     expect((await ask(sessionId, 5, [])).errorCode).toBe(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
   })
 
-  test("an error is told until it ends, and then its end", async () => {
+  test("an error is repeated until it clears, and then the partition is returned once more", async () => {
     const topic = await filledTopic([1])
     const { sessionId } = await ask(0, 0, [one(topic, 0), one(topic, 0, 1)])
     expect(named(await ask(sessionId, 1, [one(topic, 1)]))).toEqual([[topic.name, 1, 3, 0]])
@@ -393,7 +395,7 @@ describe("incremental sessions", () => {
     })
     expect(named(await ask(sessionId, 1, [], forget(a)))).toEqual([[b.name, 0, 0, 1]])
     expect(named(await ask(sessionId, 2, [one(a, 0)], forget(b)))).toEqual([[a.name, 0, 0, 1]])
-    // Named and forgotten at once is forgotten, and a session without partitions is none.
+    // A partition that is both listed and forgotten is forgotten, and a session without partitions is closed.
     expect((await ask(sessionId, 3, [one(a, 0)], forget(a))).sessionId).toBe(0)
     expect((await ask(sessionId, 4, [])).errorCode).toBe(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
   })
@@ -431,7 +433,7 @@ describe("incremental sessions", () => {
     expect(after.responses[0]!.partitions[0]!.errorCode).toBe(ErrorCode.UNKNOWN_TOPIC_ID)
   })
 
-  test("a session parks and wakes by a commit of any of its partitions", async () => {
+  test("a waiting session is woken by a commit on any of its partitions", async () => {
     const a = await filledTopic([1])
     const b = await filledTopic([1])
     const { sessionId } = await ask(0, 0, [one(a, 1), one(b, 1)])
@@ -441,7 +443,7 @@ describe("incremental sessions", () => {
     expect(named(await waiting)).toEqual([[b.name, 0, 0, 1]])
   })
 
-  test("more sessions than slots: the rest goes on without one", async () => {
+  test("with more sessions than slots, the extra fetches run without a session", async () => {
     await using small = await startBroker({ config: { "max.incremental.fetch.session.cache.slots": 3 } })
     using client = await Peer.connect(small.port)
     const topic = await createTopic(client, "slots")

@@ -1,4 +1,7 @@
-/** Large answers go from their files to the socket where Node can do that: the bytes are the same, whatever the socket takes at once. */
+/**
+ * Large responses go from segment files to the socket with sendfile if Node supports it. The bytes must be the same
+ * however much the socket accepts per call.
+ */
 import { randomBytes } from "node:crypto"
 import { rmSync } from "node:fs"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
@@ -13,7 +16,7 @@ const BATCHES = 24
 
 test.runIf(process.platform === "linux")("this Node has sendfile", () => expect(sendFile()).toBeDefined())
 
-test.each(["", "--no-experimental-ffi"])("readers who are quick, slow or gone %s", async (options) => {
+test.each(["", "--no-experimental-ffi"])("fast, slow and disconnected consumers %s", async (options) => {
   vi.stubEnv("NODE_OPTIONS", options)
   const broker = new BrokerProcess(await freePort(), temporaryDirectory())
   onTestFinished(async () => {

@@ -1,7 +1,8 @@
 /**
- * Fetches that wait: for bytes over several partitions, for time, for news of another kind; and what they cost meanwhile.
+ * Long-polling fetches: waiting for bytes across partitions, for a timeout or for other events, and the cost of
+ * waiting.
  *
- * That nobody looks at a parked fetch without need is counted where a look ends: at reads of a partition's log.
+ * To show that a waiting fetch is not checked needlessly, the tests count the reads of the partition's log.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
@@ -30,7 +31,7 @@ let names = 0
 const opened: Array<Peer> = []
 const INT_MAX = 0x7fffffff
 const INT_MIN = -(2 ** 31)
-/** Longer than any test may take: a fetch that is answered before was woken. */
+/** Longer than the test timeout, so a fetch that returns was woken. */
 const LONG_MS = 600_000
 
 beforeAll(async () => {
@@ -56,12 +57,12 @@ const freshTopic = (): Promise<Topic> => createTopic(peer, `waiting-${++names}`)
 const put = async (topic: Topic, bytes: number): Promise<void> => {
   expect((await produce(peer, topic, batchOf(["v".repeat(bytes)]))).errorCode).toBe(0)
 }
-/** Answered in its turn: all that came before it has been looked at by then. */
+/** A round trip. When it returns, the broker has handled all earlier requests. */
 const looked = (of: Peer) => of.call(MetadataApi, 12, { topics: [] })
 const counts = (answer: {
   readonly responses: ReadonlyArray<{ readonly partitions: ReadonlyArray<{ records: Uint8Array | null }> }>
 }) => answer.responses.map(({ partitions }) => batchesIn(partitions[0]!).length)
-/** Batches of the answer and how long it took. */
+/** Returns the number of batches in the response and the elapsed time. */
 const timed = async (topic: Topic, options: FetchOptions): Promise<readonly [number, number]> => {
   const started = performance.now()
   const answer = await fetchOne(peer, topic, options)
@@ -69,7 +70,7 @@ const timed = async (topic: Topic, options: FetchOptions): Promise<readonly [num
 }
 
 describe("min.bytes", () => {
-  test("bytes of all partitions count together, whatever comes where", async () => {
+  test("counts the bytes of all partitions together", async () => {
     const topics = [await freshTopic(), await freshTopic(), await freshTopic()]
     for (const isolationLevel of [0, 1]) {
       const offset = isolationLevel * 2
@@ -88,7 +89,7 @@ describe("min.bytes", () => {
     }
   })
 
-  test("in a session, of which the request names nothing", async () => {
+  test("applies to a session whose request lists no partitions", async () => {
     const topics = [await freshTopic(), await freshTopic()]
     const waiter = await connect()
     const { sessionId } = await waiter.call(FetchApi, 12, fetchRequest(topics, { sessionEpoch: 0 }))
@@ -99,7 +100,7 @@ describe("min.bytes", () => {
     expect(counts(await waiting)).toEqual([1, 1])
   })
 
-  test("more than max.bytes is max.bytes; what a limit cuts at a whole batch counts as the limit", async () => {
+  test("is capped at max.bytes, and a response that a limit shortens counts as reaching the limit", async () => {
     const topic = await freshTopic()
     for (let i = 0; i < 3; i++) await put(topic, 1000)
     for (const limits of [
@@ -112,7 +113,7 @@ describe("min.bytes", () => {
     }
   })
 
-  test("what cannot come within the partitions' limits waits for its time", async () => {
+  test("waits until the timeout if the partition limits make it unreachable", async () => {
     const topic = await freshTopic()
     for (let i = 0; i < 3; i++) await put(topic, 1000)
     const [batches, tookMs] = await timed(topic, { minBytes: 2500, partitionMaxBytes: 1500, maxWaitMs: 200 })
@@ -125,18 +126,18 @@ describe("min.bytes", () => {
 })
 
 describe("extremes", () => {
-  test("max.wait: nothing and less do not wait; the greatest is no timer that fires at once", async () => {
+  test("max.wait: zero or less does not wait, and the maximum does not fire immediately", async () => {
     const topic = await freshTopic()
     for (const maxWaitMs of [0, -1, INT_MIN]) expect((await timed(topic, { maxWaitMs }))[0]).toBe(0)
     const waiter = await connect()
     const waiting = fetchOne(waiter, topic, { maxWaitMs: INT_MAX })
-    // Deadlines of others come and go meanwhile.
+    // Another fetch times out in the meantime.
     expect((await timed(topic, { maxWaitMs: 50 }))[1]).toBeGreaterThan(45)
     await put(topic, 10)
     expect(batchesIn(await waiting)).toHaveLength(1)
   })
 
-  test("max.bytes of nothing and less: no wait, and still one batch; the greatest: all", async () => {
+  test("max.bytes: zero or less does not wait and still returns one batch, and the maximum returns all", async () => {
     const topic = await freshTopic()
     for (const maxBytes of [0, -1, INT_MIN]) {
       expect(await timed(topic, { maxBytes, maxWaitMs: LONG_MS })).toEqual([0, expect.any(Number)])
@@ -153,7 +154,7 @@ describe("extremes", () => {
     }
   })
 
-  test("a partition that may give nothing gives its first batch when it comes", async () => {
+  test("a partition with a limit of zero or less still returns its first batch when it arrives", async () => {
     for (const partitionMaxBytes of [0, -1]) {
       const topic = await freshTopic()
       const waiter = await connect()
@@ -163,15 +164,15 @@ describe("extremes", () => {
     }
   })
 
-  test("an isolation level that there is not", async () => {
+  test("an unknown isolation level", async () => {
     const topic = await freshTopic()
     const answer = await peer.call(FetchApi, 12, fetchRequest([topic], { isolationLevel: 7, maxWaitMs: LONG_MS }))
     expect(answer.errorCode).toBe(ErrorCode.UNKNOWN_SERVER_ERROR)
   })
 })
 
-describe("news of another kind", () => {
-  test("records deleted under a parked fetch: out of range", async () => {
+describe("other events", () => {
+  test("records deleted while a fetch waits: out of range", async () => {
     for (const isolationLevel of [0, 1]) {
       const topic = await freshTopic()
       await put(topic, 10)
@@ -186,7 +187,7 @@ describe("news of another kind", () => {
     }
   })
 
-  test("one of many partitions is deleted: the fetch is answered with what the others have", async () => {
+  test("one of several partitions is deleted: the fetch returns the records of the others", async () => {
     const [kept, gone] = [await freshTopic(), await freshTopic()]
     await put(kept, 100)
     const waiter = await connect()
@@ -202,7 +203,7 @@ describe("news of another kind", () => {
   })
 })
 
-describe("the price of waiting", () => {
+describe("the cost of waiting", () => {
   const parkedAt = ({ name }: Topic): number => broker.partitions.find(name, 0)!.parkedReaders
   const parkMany = async (topics: ReadonlyArray<Topic>, each: number, options: FetchOptions): Promise<Peer> => {
     const waiter = await connect()
@@ -213,7 +214,7 @@ describe("the price of waiting", () => {
     return waiter
   }
 
-  test("an append looks at no fetch that it does not satisfy: a thousand that miss bytes, thousands elsewhere", async () => {
+  test("an append reads only for the fetches that it satisfies, with thousands waiting", async () => {
     const busy = await freshTopic()
     const idle = await Promise.all([freshTopic(), freshTopic(), freshTopic()])
     const read = vi.spyOn(Partition.prototype, "read")
@@ -223,7 +224,7 @@ describe("the price of waiting", () => {
       await parkMany(idle, 300, { isolationLevel: 1 })
     ]
     for (const waiter of waiters) await waiter.flushed()
-    // Who asks at once is behind them on the loop; what has not been read from their sockets yet has not parked.
+    // A fetch waits only after the broker has read it from its socket, so poll until all fetches are waiting.
     const parked = () => parkedAt(busy) + parkedAt(idle[0]!) + parkedAt(idle[2]!)
     await vi.waitFor(() => expect(parked()).toBe(1000 + 600 + 600), IN_TIME)
     expect(read).not.toHaveBeenCalled()
@@ -235,7 +236,7 @@ describe("the price of waiting", () => {
     expect(parkedAt(idle[0]!)).toBe(600)
   })
 
-  test("ten thousand parked fetches over many connections go with their connections", async () => {
+  test("10,000 waiting fetches are released when their connections close", async () => {
     const topics = await Promise.all(Array.from({ length: 10 }, freshTopic))
     const waiters = await Promise.all(Array.from({ length: 100 }, () => parkMany(topics, 10, {})))
     await vi.waitFor(() => expect(topics.reduce((sum, topic) => sum + parkedAt(topic), 0)).toBe(10_000), {

@@ -1,8 +1,8 @@
 /**
- * Hostile bytes: only the connection that sent them pays. Beside every attack a well-behaved connection produces, fetches and
- * asks, and each of its answers must be right; at the end the node holds nothing of anybody.
+ * Malformed bytes affect only the connection that sent them. During each test, a well-behaved connection sends requests
+ * and checks every response. At the end, the node must hold no memory for any connection.
  *
- * Random input comes from a seeded generator; a failure names the seed by being in this file.
+ * Random input comes from fixed seeds in this file.
  */
 
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -26,7 +26,7 @@ import { batchOf, createTopic, produce, produceRequest, type Topic } from "./Req
 let node: OpenNode
 let good: Peer
 let topic: Topic
-/** APIs whose answer may be long in coming, or never (acks=0): all others must answer or close. */
+/** The APIs whose response may be delayed or never sent (acks=0). All others must respond or close the connection. */
 const PARKING = new Set([ProduceApi.key, FetchApi.key, JoinGroupApi.key, SyncGroupApi.key])
 
 beforeAll(async () => {
@@ -40,7 +40,10 @@ afterAll(async () => {
   await node[Symbol.asyncDispose]()
 })
 
-/** Runs `attack` while a good connection works, and checks that it was served throughout and that nothing is left. */
+/**
+ * Runs `attack` while a well-behaved connection works. Checks that this connection was served throughout and that
+ * nothing leaked.
+ */
 const besideGoodWork = async (attack: () => Promise<void>): Promise<void> => {
   let attacking = true
   const work = async () => {
@@ -92,7 +95,7 @@ const header = (key: number, version: number, clientId: number | string, rest: U
   return Buffer.concat([bytes, Buffer.from(typeof clientId === "number" ? "" : clientId), rest])
 }
 
-describe("frames that cannot be", () => {
+describe("malformed frames", () => {
   const broken: ReadonlyArray<readonly [string, Uint8Array]> = [
     ["a length of -1", int32(-1)],
     ["the smallest length", int32(-(2 ** 31))],
@@ -106,26 +109,26 @@ describe("frames that cannot be", () => {
     ["a TLS hello", Buffer.from("16030100f8010000f40303", "hex")],
     ["an API that does not exist", framed(header(999, 0, "x"))],
     ["a negative API key", framed(header(-1, 0, "x"))],
-    ["an API that is not served here", framed(header(17, 1, "x"))],
+    ["an unsupported API", framed(header(17, 1, "x"))],
     ["a version of Metadata that does not exist", framed(header(3, 99, "x"))],
     ["a negative version", framed(header(3, -1, "x"))],
     ["Produce version 2", framed(header(0, 2, "x"))],
-    ["a tag section without end", framed(header(3, 12, "x", Buffer.from([0xff, 0xff, 0xff, 0xff, 0x0f])))],
+    ["a tag section that never ends", framed(header(3, 12, "x", Buffer.from([0xff, 0xff, 0xff, 0xff, 0x0f])))],
     ["an array of 2^31-1 elements", framed(header(3, 1, "x", int32(2 ** 31 - 1)))],
     ["an array of -2 elements", framed(header(3, 1, "x", int32(-2)))],
     ["a compact array of 2^32-2 elements", framed(header(3, 12, "x", Buffer.from([0, 0xff, 0xff, 0xff, 0xff, 0x0f])))],
     ["a varint of six bytes", framed(header(3, 12, "x", Buffer.from([0, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01])))]
   ]
-  test.each(broken)("%s closes", (_, bytes) => besideGoodWork(() => closedBy(bytes)))
+  test.each(broken)("%s closes the connection", (_, bytes) => besideGoodWork(() => closedBy(bytes)))
 
-  test("requests before the broken one are served, those behind it are not", async () => {
+  test("requests before the malformed one are served, and requests after it are not", async () => {
     using peer = await Peer.connect(node.port)
     const metadata = peer.call(MetadataApi, 9, { topics: [{ name: topic.name }] })
     peer.send(framed(header(3, 99, "x")))
     const behind = peer.call(MetadataApi, 9, { topics: [] })
     behind.catch(() => {})
     const first = await metadata.catch((error: unknown) => error)
-    // The close may overtake an answer that is still being made, never give a wrong one.
+    // The connection may close before a pending response is sent, but the response is never wrong.
     if (!(first instanceof ConnectionClosed)) expect(first).toMatchObject({ topics: [{ name: topic.name }] })
     await expect(behind).rejects.toThrow(ConnectionClosed)
   })
@@ -133,12 +136,12 @@ describe("frames that cannot be", () => {
 
 describe("ApiVersions", () => {
   test.each([5 + 1, 99, 32767, -1])(
-    "of version %i answers in version 0 with error 35 and its own range",
+    "version %i gets a version 0 response with error 35 and the supported range",
     async (version) => {
       using peer = await Peer.connect(node.port)
       peer.send(framed(header(18, version, "x", Buffer.from("what nobody can read"))))
       const frame = await peer.frame()
-      // correlation id, error code, one element: key, first and last version. No tags, no throttle time.
+      // Correlation id, error code, and one element with key, first and last version. No tags and no throttle time.
       expect(frame.length).toBe(4 + 2 + 4 + 6)
       expect(frame.readInt32BE(0)).toBe(77)
       expect(frame.readInt16BE(4)).toBe(ErrorCode.UNSUPPORTED_VERSION)
@@ -148,14 +151,14 @@ describe("ApiVersions", () => {
         ApiVersionsApi.minVersion,
         ApiVersionsApi.maxVersion
       ])
-      // And the connection can be used on.
+      // The connection is still usable.
       expect(
         (await peer.call(ApiVersionsApi, 3, { clientSoftwareName: "a", clientSoftwareVersion: "1" })).errorCode
       ).toBe(0)
     }
   )
 
-  test("a client without a proper name is refused in the version that it asked in", async () => {
+  test("an invalid client software name is rejected in the requested version", async () => {
     using peer = await Peer.connect(node.port)
     for (const name of ["", "-x", "x y", "x-", "ä"]) {
       const answer = await peer.call(ApiVersionsApi, 4, { clientSoftwareName: name, clientSoftwareVersion: "1.0" })
@@ -163,7 +166,7 @@ describe("ApiVersions", () => {
     }
   })
 
-  test("advertises exactly what is answered", async () => {
+  test("advertises exactly the supported APIs", async () => {
     const offered = (await good.call(ApiVersionsApi, 0, {})).apiKeys
     expect(offered.length).toBeGreaterThan(20)
     for (const [key, api] of apis) {
@@ -173,7 +176,7 @@ describe("ApiVersions", () => {
   })
 })
 
-/** Cuts `bytes` into pieces that come one after another. */
+/** Splits `bytes` into pieces of random length. */
 const inPieces = (prng: Prng, bytes: Uint8Array): ReadonlyArray<Uint8Array> => {
   const pieces: Array<Uint8Array> = []
   for (let at = 0; at < bytes.length; ) {
@@ -186,7 +189,7 @@ const inPieces = (prng: Prng, bytes: Uint8Array): ReadonlyArray<Uint8Array> => {
 
 const randomLength = (prng: Prng): number => (prng.chance(0.02) ? prng.between(0, 300_000) : prng.between(0, 300))
 
-/** One of the ways to be wrong. */
+/** Returns one of several kinds of malformed input. */
 const hostile = (prng: Prng, valid: () => Buffer): Uint8Array => {
   switch (prng.below(7)) {
     case 0:
@@ -215,7 +218,7 @@ const hostile = (prng: Prng, valid: () => Buffer): Uint8Array => {
 }
 
 describe("noise", () => {
-  test.each([1, 2, 3, 4])("a thousand connections of it, seed %i", (seed) =>
+  test.each([1, 2, 3, 4])("1,000 connections with random bytes, seed %i", (seed) =>
     besideGoodWork(async () => {
       const prng = new Prng(seed)
       const valid = () =>
@@ -244,7 +247,7 @@ describe("noise", () => {
     })
   )
 
-  test("frames that are announced and never come hold next to nothing, and are handed back", () =>
+  test("announced frames that never arrive hold little memory, which is released afterward", () =>
     besideGoodWork(async () => {
       const peers = await Promise.all(Array.from({ length: 300 }, () => Peer.connect(node.port)))
       for (const peer of peers) {
@@ -252,7 +255,7 @@ describe("noise", () => {
         peer.send(Buffer.alloc(1000))
         await peer.flushed()
       }
-      // 30 GB are announced; each may cost the room of one growing step.
+      // 30 GB are announced. Each frame may hold one growth step of its buffer.
       expect(node.listener.receivedBytesInUse()).toBeLessThan(300 * 256 * 1024)
       for (const peer of peers) peer.reset()
       await Promise.all(peers.map((peer) => peer.closed))
@@ -279,8 +282,8 @@ const answeredOrClosed = async (api: Api, frame: Uint8Array): Promise<void> => {
   await peer.closed
 }
 
-describe("every served API at every version", () => {
-  test("garbage for a body: answered or closed", () =>
+describe("every supported API in every version", () => {
+  test("a garbage body gets a response or closes the connection", () =>
     besideGoodWork(async () => {
       const prng = new Prng(7)
       for (const api of await served()) {
@@ -304,7 +307,7 @@ describe("every served API at every version", () => {
       }
     }))
 
-  test("bodies that parse and mean nothing, whole, cut and flipped", () =>
+  test("random well-formed bodies: whole, truncated and with flipped bits", () =>
     besideGoodWork(async () => {
       const prng = new Prng(8)
       for (const api of await served()) {

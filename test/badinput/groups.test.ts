@@ -1,6 +1,6 @@
 /**
- * Groups that are asked for what cannot be: each error code of the classic protocol and of committed offsets, and nothing
- * else disturbed by it.
+ * Invalid group requests: each error code of the classic protocol and of offset commits. The rest of the group must not
+ * be affected.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
@@ -56,14 +56,14 @@ const stable = async (count: number, groupId = fresh()): Promise<ReadonlyArray<G
   open.push(...clients)
   return clients
 }
-/** The group is what it was: its members still heartbeat in its generation. */
+/** Expects that the group is unchanged: its members still heartbeat in the same generation. */
 const expectUndisturbed = async (clients: ReadonlyArray<GroupClient>): Promise<void> => {
   for (const one of clients) expect(await one.heartbeat()).toBe(ErrorCode.NONE)
   expect((await clients[0]!.describe()).groupState).toBe("Stable")
 }
 
 describe("FindCoordinator", () => {
-  test.each([2, 3, -1, 127])("keys of type %i have no coordinator here", async (keyType) => {
+  test.each([2, 3, -1, 127])("keys of type %i have no coordinator", async (keyType) => {
     const { coordinators } = await peer.call(FindCoordinatorApi, 6, { keyType, coordinatorKeys: ["a", "b"] })
     for (const found of coordinators) {
       expect(found).toMatchObject({ errorCode: ErrorCode.INVALID_REQUEST, nodeId: -1, host: "", port: -1 })
@@ -72,7 +72,7 @@ describe("FindCoordinator", () => {
     expect((await peer.call(FindCoordinatorApi, 2, { keyType, key: "a" })).errorCode).toBe(ErrorCode.INVALID_REQUEST)
   })
 
-  test("many keys at once, also the empty one and none at all", async () => {
+  test("several keys at once, an empty key, and no keys", async () => {
     const keys = ["", "a", "x".repeat(30_000)]
     const { coordinators } = await peer.call(FindCoordinatorApi, 4, { keyType: 0, coordinatorKeys: keys })
     expect(coordinators.map(({ key, errorCode }) => [key, errorCode])).toEqual(keys.map((key) => [key, 0]))
@@ -89,16 +89,12 @@ describe("JoinGroup", () => {
     ["no protocols", ErrorCode.INCONSISTENT_GROUP_PROTOCOL, { protocols: [] }],
     ["no protocol type", ErrorCode.INCONSISTENT_GROUP_PROTOCOL, { protocolType: "" }],
     [
-      "more protocols than anybody has",
+      "too many protocols",
       ErrorCode.INCONSISTENT_GROUP_PROTOCOL,
       { protocols: Array.from({ length: 129 }, (_, i) => ({ name: `p${i}`, metadata: utf8("") })) }
     ],
-    ["a member that nobody knows", ErrorCode.UNKNOWN_MEMBER_ID, { memberId: "nobody" }],
-    [
-      "an instance that nobody knows with a member id",
-      ErrorCode.UNKNOWN_MEMBER_ID,
-      { memberId: "nobody", groupInstanceId: "i" }
-    ]
+    ["an unknown member", ErrorCode.UNKNOWN_MEMBER_ID, { memberId: "nobody" }],
+    ["an unknown instance with a member id", ErrorCode.UNKNOWN_MEMBER_ID, { memberId: "nobody", groupInstanceId: "i" }]
   ]
   test.each(refused)("%s", async (_, errorCode, more) => {
     const one = await client()
@@ -108,7 +104,7 @@ describe("JoinGroup", () => {
     expect(groups.map(({ groupId }) => groupId)).not.toContain(one.groupId)
   })
 
-  test("a stable group takes nobody who has no protocol in common with it", async () => {
+  test("a stable group rejects a member that has no protocol in common with it", async () => {
     const clients = await stable(2)
     const other = await client(clients[0]!.groupId)
     const rr = [{ name: "roundrobin", metadata: utf8("m") }]
@@ -118,7 +114,7 @@ describe("JoinGroup", () => {
     await expectUndisturbed(clients)
   })
 
-  test("group.max.size, also of static members and of those with an id", async () => {
+  test("group.max.size applies to static and dynamic members", async () => {
     const clients = await stable(3)
     const other = await client(clients[0]!.groupId)
     expect((await other.joinOnce()).errorCode).toBe(ErrorCode.GROUP_MAX_SIZE_REACHED)
@@ -127,7 +123,7 @@ describe("JoinGroup", () => {
     await expectUndisturbed(clients)
   })
 
-  test("two processes under one instance id: the earlier one is fenced wherever it turns", async () => {
+  test("two processes with one instance id: the earlier one is fenced in every request", async () => {
     const first = await client()
     first.groupInstanceId = "i"
     await first.join()
@@ -146,7 +142,7 @@ describe("JoinGroup", () => {
 })
 
 describe("SyncGroup and Heartbeat", () => {
-  test("strangers, old and future generations, other protocols", async () => {
+  test("unknown members, old and future generations, other protocols", async () => {
     const clients = await stable(2)
     const [leader] = clients as [GroupClient]
     const g = leader.generationId
@@ -170,7 +166,7 @@ describe("SyncGroup and Heartbeat", () => {
     await expectUndisturbed(clients)
   })
 
-  test("while a rebalance gathers its members", async () => {
+  test("while a rebalance waits for its members", async () => {
     const [leader, follower] = (await stable(2)) as [GroupClient, GroupClient]
     const other = await GroupClient.open(node.port, leader.groupId)
     open.push(other)
@@ -188,7 +184,7 @@ describe("SyncGroup and Heartbeat", () => {
     expect((await leader.committed()).get("t-0")).toBe(1)
   })
 
-  test("a leader that sends a senseless assignment: strangers are left out, who is forgotten has nothing", async () => {
+  test("an invalid assignment: unknown members are ignored, and omitted members get an empty assignment", async () => {
     const [leader, follower] = (await stable(2)) as [GroupClient, GroupClient]
     await Promise.all([leader.joinOnce(), follower.awaitState("PreparingRebalance").then(() => follower.joinOnce())])
     const waiting = follower.sync({ [leader.memberId]: utf8("a follower's word") })
@@ -200,7 +196,7 @@ describe("SyncGroup and Heartbeat", () => {
     await expectUndisturbed([leader, follower])
   })
 
-  test("an assignment that is larger than the log takes: both learn it, join again and go on", async () => {
+  test("an assignment too large for the log: both members get an error and can rejoin", async () => {
     const [leader, follower] = (await stable(2)) as [GroupClient, GroupClient]
     await Promise.all([leader.joinOnce(), follower.awaitState("PreparingRebalance").then(() => follower.joinOnce())])
     const waiting = follower.sync()
@@ -217,7 +213,7 @@ describe("SyncGroup and Heartbeat", () => {
 })
 
 describe("LeaveGroup", () => {
-  test("each member by itself", async () => {
+  test("reports an error code per member", async () => {
     const clients = await stable(3)
     const [leader, follower, last] = clients as [GroupClient, GroupClient, GroupClient]
     const answer = await peer.call(LeaveGroupApi, 5, {
@@ -253,7 +249,7 @@ describe("LeaveGroup", () => {
 describe("OffsetCommit", () => {
   const one = [{ partition: 0, offset: 5 }]
 
-  test("who may commit for a group with members", async () => {
+  test("only a current member may commit for a group with members", async () => {
     const clients = await stable(2)
     const [leader] = clients as [GroupClient]
     const g = leader.generationId
@@ -282,7 +278,7 @@ describe("OffsetCommit", () => {
     expect(groups.map(({ groupId }) => groupId)).not.toContain(simple.groupId)
   })
 
-  test("metadata: 4096 characters, not one more; the partitions beside it are committed", async () => {
+  test("metadata is limited to 4,096 characters, and the other partitions are still committed", async () => {
     const simple = await client()
     const codes = await simple.commit("t", [
       { partition: 0, offset: 1, metadata: "x".repeat(4_097) },
@@ -298,7 +294,7 @@ describe("OffsetCommit", () => {
     )
   })
 
-  test("topics and partitions that are not there, by name and by id", async () => {
+  test("unknown topics and partitions, by name and by id", async () => {
     const simple = await client()
     expect(await simple.commit("nowhere", one)).toEqual([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION])
     const partitions = [4, -1, 2_147_483_647].map((partition) => ({ partition, offset: 1 }))
@@ -319,14 +315,14 @@ describe("OffsetCommit", () => {
     expect((await simple.committed()).size).toBe(0)
   })
 
-  test("more in one request than a batch takes", async () => {
+  test("a request larger than one batch", async () => {
     const simple = await client()
     const many = Array.from({ length: 300 }, () => ({ partition: 0, offset: 1, metadata: "x".repeat(4_096) }))
     expect(new Set(await simple.commit("t", many))).toEqual(new Set([ErrorCode.INVALID_COMMIT_OFFSET_SIZE]))
     expect((await simple.committed()).size).toBe(0)
   })
 
-  test("offsets of a deleted topic are gone, and those of one that was made anew under its name are its own", async () => {
+  test("the offsets of a deleted topic are removed, and a recreated topic does not inherit them", async () => {
     const gone = await createTopic(peer, "gone")
     const simple = await client()
     expect(await simple.commit("gone", one)).toEqual([ErrorCode.NONE])
@@ -354,7 +350,7 @@ describe("OffsetCommit", () => {
 })
 
 describe("reading and deleting", () => {
-  test("OffsetFetch: many groups at once, and what was never committed is no error", async () => {
+  test("OffsetFetch: several groups at once, and a missing offset is not an error", async () => {
     const simple = await client()
     await simple.commit("t", [{ partition: 1, offset: 7 }])
     const asked = [{ name: "t", partitionIndexes: [1, 99, -1] }]
@@ -372,7 +368,7 @@ describe("reading and deleting", () => {
     expect(groups.slice(2).map(({ topics }) => topics)).toEqual([[], []])
   })
 
-  test("a group with members is not deleted, nor an offset that it needs", async () => {
+  test("a group with members cannot be deleted, nor can the offsets of its topics", async () => {
     const clients = await stable(2)
     const [leader] = clients as [GroupClient]
     await leader.commit("t", [{ partition: 0, offset: 5 }])
@@ -388,7 +384,7 @@ describe("reading and deleting", () => {
         groupId,
         topics: [{ name: "t", partitions: partitions.map((partitionIndex) => ({ partitionIndex })) }]
       })
-    // "m" is no subscription that could be read: it may be one to anything.
+    // "m" cannot be parsed as a subscription, so the group may be subscribed to any topic.
     expect((await remove(leader.groupId, 0, 77)).topics[0]!.partitions).toEqual([
       { partitionIndex: 77, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION },
       { partitionIndex: 0, errorCode: ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC }
@@ -402,7 +398,7 @@ describe("reading and deleting", () => {
     await expectUndisturbed(clients)
   })
 
-  test("DescribeGroups and ListGroups: what is not there, states and types that do not exist", async () => {
+  test("DescribeGroups and ListGroups: unknown groups, states and types", async () => {
     const { groups } = await peer.call(DescribeGroupsApi, 6, { groups: ["none", ""] })
     expect(groups.map(({ errorCode, groupState }) => [errorCode, groupState])).toEqual([
       [ErrorCode.GROUP_ID_NOT_FOUND, "Dead"],
@@ -422,7 +418,7 @@ describe("reading and deleting", () => {
 })
 
 describe("before the coordinator's topic exists", () => {
-  test("every request about a group says that its coordinator is not here", async () => {
+  test("every group request returns NOT_COORDINATOR", async () => {
     const bare = await openNode()
     using bold = await GroupClient.open(bare.port, "g")
     await createTopic(bold.peer, "t")
@@ -454,7 +450,7 @@ describe("bodies that no client would send", () => {
     expect((await peer.call(DeleteGroupsApi, 2, { groupsNames: [long] })).results[0]!.errorCode).toBe(ErrorCode.NONE)
   })
 
-  test("metadata of half a mebibyte is kept and given to the leader; what no record can hold is told", async () => {
+  test("500 kB of metadata reaches the leader, and metadata too large for a record is an error", async () => {
     const [leader] = (await stable(1)) as [GroupClient]
     const metadata = new Uint8Array(500_000).fill(1)
     const answer = await leader.joinOnce({ protocols: [{ name: "range", metadata }] })
@@ -465,7 +461,7 @@ describe("bodies that no client would send", () => {
     expect((await leader.sync({ [leader.memberId]: utf8("all") })).errorCode).toBe(ErrorCode.UNKNOWN_SERVER_ERROR)
   })
 
-  test("requests of one connection are answered in order, whatever waits", async () => {
+  test("responses on one connection stay in order while a request waits", async () => {
     const [leader] = (await stable(1)) as [GroupClient]
     const other = await client(leader.groupId)
     await other.joinOnce()

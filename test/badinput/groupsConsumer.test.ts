@@ -1,6 +1,6 @@
 /**
- * Groups of the consumer protocol that are asked for what cannot be: each error code of ConsumerGroupHeartbeat and
- * ConsumerGroupDescribe, and the member that behaves keeps what it has.
+ * Invalid consumer protocol requests: each error code of ConsumerGroupHeartbeat and ConsumerGroupDescribe. A
+ * well-behaved member must keep its assignment.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
@@ -32,7 +32,7 @@ beforeAll(async () => {
   await findCoordinator(peer)
   topic = await createTopic(peer, "t", {}, 4)
 })
-/** A member that owns everything; whatever is asked of its group must not change that. */
+/** A member that owns all partitions. No request to its group may change that. */
 beforeEach(async () => {
   good = await ConsumerClient.open(node.port, `group-${++names}`, "good", ["t"])
   await good.join()
@@ -58,7 +58,7 @@ const expectOwnsAll = () =>
     { timeout: 10_000, interval: 5 }
   )
 
-/** A client of the same group with a socket of its own. */
+/** Runs `use` with another client of the same group, on its own connection. */
 const other = async (memberId: string, use: (client: ConsumerClient) => Promise<void>): Promise<void> => {
   using client = await ConsumerClient.open(node.port, good.groupId, memberId, ["t"])
   await use(client)
@@ -71,10 +71,10 @@ describe("ConsumerGroupHeartbeat", () => {
     ["an empty instance id", ErrorCode.INVALID_REQUEST, { instanceId: "" }],
     ["an empty rack", ErrorCode.INVALID_REQUEST, { rackId: "" }],
     ["no rebalance timeout", ErrorCode.INVALID_REQUEST, { rebalanceTimeoutMs: -1 }],
-    ["partitions already at the join", ErrorCode.INVALID_REQUEST, { topicPartitions: null }],
+    ["a join with null partitions", ErrorCode.INVALID_REQUEST, { topicPartitions: null }],
     ["no subscription", ErrorCode.INVALID_REQUEST, { subscribedTopicNames: null }],
     ["an epoch that does not exist", ErrorCode.INVALID_REQUEST, { memberEpoch: -3 }],
-    ["leaving for a while without an instance id", ErrorCode.INVALID_REQUEST, { memberEpoch: -2 }],
+    ["a temporary leave without an instance id", ErrorCode.INVALID_REQUEST, { memberEpoch: -2 }],
     ["a member id of 5,000 characters", ErrorCode.INVALID_REQUEST, { memberId: "m".repeat(5_000) }],
     ["a topic name of 250 characters", ErrorCode.INVALID_REQUEST, { subscribedTopicNames: ["t".repeat(250)] }],
     [
@@ -82,9 +82,9 @@ describe("ConsumerGroupHeartbeat", () => {
       ErrorCode.INVALID_REQUEST,
       { subscribedTopicNames: Array.from({ length: 20_000 }, (_, i) => `t${i}`) }
     ],
-    ["an assignor that nobody has", ErrorCode.UNSUPPORTED_ASSIGNOR, { serverAssignor: "best" }],
+    ["an unknown assignor", ErrorCode.UNSUPPORTED_ASSIGNOR, { serverAssignor: "best" }],
     [
-      "an expression that is none",
+      "an invalid regular expression",
       ErrorCode.INVALID_REGULAR_EXPRESSION,
       { subscribedTopicNames: null, subscribedTopicRegex: "(?=x)" }
     ],
@@ -96,11 +96,11 @@ describe("ConsumerGroupHeartbeat", () => {
     ["a member that never joined", ErrorCode.UNKNOWN_MEMBER_ID, { memberEpoch: 3, topicPartitions: null }],
     ["a member that never joined leaves", ErrorCode.UNKNOWN_MEMBER_ID, { memberEpoch: -1 }],
     [
-      "an instance that never joined leaves for a while",
+      "a temporary leave of an instance that never joined",
       ErrorCode.UNKNOWN_MEMBER_ID,
       { memberEpoch: -2, instanceId: "i" }
     ],
-    ["a group that is not there", ErrorCode.UNKNOWN_MEMBER_ID, { groupId: "none", memberEpoch: 3 }]
+    ["an unknown group", ErrorCode.UNKNOWN_MEMBER_ID, { groupId: "none", memberEpoch: 3 }]
   ]
   test.each(joins)("%s", (_, errorCode, more) =>
     other("other", async (client) => {
@@ -110,7 +110,7 @@ describe("ConsumerGroupHeartbeat", () => {
     })
   )
 
-  test("epochs that are not the member's", async () => {
+  test("wrong member epochs", async () => {
     const { epoch } = good
     const none = { topicPartitions: null }
     expect((await good.beat({ ...none, memberEpoch: epoch + 1 })).errorCode).toBe(ErrorCode.FENCED_MEMBER_EPOCH)
@@ -120,7 +120,7 @@ describe("ConsumerGroupHeartbeat", () => {
     expect((await good.beat({ ...stale, memberEpoch: 1 })).errorCode).toBe(ErrorCode.FENCED_MEMBER_EPOCH)
   })
 
-  test("an instance id that a living member has, and the one that has lost it", async () => {
+  test("an instance id that an active member holds, and the member that has lost it", async () => {
     const left = { memberEpoch: -1, topicPartitions: null }
     await other("first", async (first) => {
       await other("second", async (second) => {
@@ -150,7 +150,7 @@ describe("ConsumerGroupHeartbeat", () => {
     })
   })
 
-  test("a group of another kind with members", async () => {
+  test("a non-empty group of another protocol type", async () => {
     using worker = await GroupClient.open(node.port, `workers-${names}`)
     await worker.join({ protocolType: "connect" })
     await worker.sync({ [worker.memberId]: utf8("all") }, { protocolType: "connect" })
@@ -162,7 +162,7 @@ describe("ConsumerGroupHeartbeat", () => {
     await worker.leave()
   })
 
-  test("partitions that nobody gave it, and topics that do not exist", async () => {
+  test("claims to unassigned partitions and unknown topics", async () => {
     const claims = [
       { topicId: "CCCCCCCCCCCCCCCCCCCCCQ", partitions: [0] },
       { topicId: topic.topicId, partitions: [0, 1, 2, 3, 99, -1] }
@@ -171,8 +171,8 @@ describe("ConsumerGroupHeartbeat", () => {
   })
 })
 
-describe("the classic protocol's requests about a group of the consumer protocol", () => {
-  test("a member of one is none of the other", async () => {
+describe("classic requests to a consumer protocol group", () => {
+  test("a consumer protocol member is not a classic member", async () => {
     const { groupId, memberId, epoch } = good
     const identity = { groupId, memberId, generationId: epoch }
     const named = { protocolType: "consumer", protocolName: "range" }
@@ -192,7 +192,7 @@ describe("the classic protocol's requests about a group of the consumer protocol
   })
 })
 
-test("ConsumerGroupDescribe: what is not there, and no group id", async () => {
+test("ConsumerGroupDescribe: an unknown group and an empty group id", async () => {
   const { groups } = await peer.call(ConsumerGroupDescribeApi, 1, { groupIds: ["none", "", good.groupId] })
   expect(groups.map(({ errorCode }) => errorCode)).toEqual([
     ErrorCode.GROUP_ID_NOT_FOUND,

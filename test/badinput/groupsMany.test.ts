@@ -1,5 +1,5 @@
 /**
- * Many groups, and groups of many: all of them are served, everything that they hold goes with them.
+ * Many groups, and large groups: all are served, and their memory is released with them.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { decodeResponse } from "@chronik-effect/core/protocol/Frame.ts"
@@ -20,7 +20,7 @@ import { createTopic, utf8 } from "./Requests.ts"
 
 const GROUPS = 10_000
 const MEMBERS = 500
-/** Requests that one connection has under way. */
+/** The number of in-flight requests per connection. */
 const PIPELINE = 100
 
 let node: OpenNode
@@ -71,7 +71,7 @@ test("ten thousand groups commit, are listed and are deleted", async () => {
   await expectNothingLeft(node, 1)
 })
 
-/** Turns of the event loop until the answer is there. */
+/** Counts the event-loop ticks until the response arrives. */
 const turnsUntil = async (answer: Promise<unknown>): Promise<number> => {
   let turns = 0
   let answered = false
@@ -85,7 +85,7 @@ const turnsUntil = async (answer: Promise<unknown>): Promise<number> => {
   return turns
 }
 
-test("who asks for ten thousand groups at once leaves others their turns", async () => {
+test("a request for 10,000 groups does not block the event loop", async () => {
   const names = range(GROUPS).map((i) => `nobody-${i}`)
   const groups = names.map((groupId) => ({ groupId, topics: null }))
   expect(await turnsUntil(peer.call(DescribeGroupsApi, 5, { groups: names }))).toBeGreaterThan(100)
@@ -94,13 +94,13 @@ test("who asks for ten thousand groups at once leaves others their turns", async
   expect(await turnsUntil(peer.call(DeleteGroupsApi, 2, { groupsNames: names }))).toBeGreaterThan(100)
 })
 
-test("five hundred classic members rebalance, and every one has its share", async () => {
+test("500 classic members rebalance, and each gets its assignment", async () => {
   const clients = await Promise.all(range(MEMBERS).map(() => GroupClient.open(node.port, "crowd")))
   const [leader] = clients as [GroupClient]
   const patient = { rebalanceTimeoutMs: 120_000, sessionTimeoutMs: 120_000 }
   await leader.join(patient)
   await Promise.all(clients.slice(1).map((client) => client.joinOnce(patient)))
-  // Everybody but the leader waits; its own join completes the phase.
+  // All members but the leader wait. The leader's join completes the phase.
   for (const client of clients.slice(1)) client.peer.ask(JoinGroupApi, 9, client.joinRequest(patient))
   const admin = new GroupClient(peer, "crowd")
   await expect.poll(async () => (await admin.describe()).members.length, { timeout: 60_000 }).toBe(MEMBERS)

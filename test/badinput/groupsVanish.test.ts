@@ -1,6 +1,6 @@
 /**
- * Clients that vanish, each in another state of its group, with the socket closed and no word said: whoever is left is a
- * stable group again in time, nothing keeps waiting, and a group of which nobody is left can be deleted.
+ * Clients that disconnect without leaving, in each group state. The remaining members must become a stable group again,
+ * no request may keep waiting, and an abandoned group can be deleted.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
@@ -14,7 +14,7 @@ import { expectNothingLeft, type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import { createTopic, utf8 } from "./Requests.ts"
 
-/** Of those that vanish; those that stay have a minute. */
+/** The timeouts of the members that disconnect. The remaining members have one minute. */
 const SHORT = { sessionTimeoutMs: 500, rebalanceTimeoutMs: 1_000 }
 const IN_TIME = { timeout: 30_000, interval: 20 }
 
@@ -43,7 +43,7 @@ afterAll(async () => {
 
 const fresh = () => `group-${++names}`
 
-/** The survivor does what a client does, until it is the only member of a stable generation. */
+/** Heartbeats and rejoins like a real client until the survivor is the only member of a stable generation. */
 const expectAlone = async (survivor: GroupClient): Promise<void> => {
   await vi.waitFor(async () => {
     const beat = await survivor.heartbeat()
@@ -67,15 +67,15 @@ const expectDeletable = async (groupId: string): Promise<void> => {
   await expectNothingLeft(node, 1)
 }
 
-/** A survivor that is its group's leader, and one that is about to vanish, both in one stable generation. */
+/** Creates a stable generation with a surviving leader and a member that will disconnect. */
 const pair = async () => {
   const groupId = fresh()
   const [survivor, doomed] = (await stableGroup(node.port, groupId, 2, [{}, SHORT])) as [GroupClient, GroupClient]
   return { groupId, survivor, doomed }
 }
 
-describe("classic members", () => {
-  test("with an id that it never used", async () => {
+describe("a classic member that disconnects", () => {
+  test("with a member id that it never used", async () => {
     const survivor = await GroupClient.open(node.port, fresh())
     const doomed = await GroupClient.open(node.port, survivor.groupId)
     await survivor.join()
@@ -103,7 +103,7 @@ describe("classic members", () => {
     await expectAlone(survivor)
   })
 
-  test("called to a rebalance, and not coming", async () => {
+  test("instead of rejoining in a rebalance", async () => {
     const { survivor, doomed } = await pair()
     survivor.peer.ask(JoinGroupApi, 9, survivor.joinRequest(SHORT))
     await doomed.awaitState("PreparingRebalance")
@@ -112,7 +112,7 @@ describe("classic members", () => {
     await expectAlone(survivor)
   })
 
-  test("as the leader that owes the assignment", async () => {
+  test("as the leader, before it sends the assignment", async () => {
     const groupId = fresh()
     const [doomed, survivor] = (await stableGroup(node.port, groupId, 2, [SHORT, SHORT])) as [GroupClient, GroupClient]
     const joins = [survivor.joinOnce({ ...SHORT, protocols: [{ name: "range", metadata: utf8("other") }] })]
@@ -140,7 +140,7 @@ describe("classic members", () => {
     await expectAlone(survivor)
   })
 
-  test("without reading what its commits are answered", async () => {
+  test("without reading the responses to its commits", async () => {
     const { survivor, doomed } = await pair()
     const partitions = [{ partitionIndex: 1, committedOffset: 7, committedMetadata: "" }]
     for (let i = 0; i < 200; i++) {
@@ -156,7 +156,7 @@ describe("classic members", () => {
     await expectAlone(survivor)
   })
 
-  test("all of them, in every state at once", async () => {
+  test("together with all other members, in every state", async () => {
     const groups: Array<string> = []
     for (const state of ["pending", "joining", "joined", "syncing", "stable"]) {
       const groupId = fresh()
@@ -177,15 +177,15 @@ describe("classic members", () => {
   })
 })
 
-describe("members of the consumer protocol", () => {
-  /** As a client does: who was silent for too long, on a busy machine, joins again. */
+describe("a failing consumer protocol member", () => {
+  /** Heartbeats, and rejoins like a real client if its session has expired on a busy host. */
   const stay = async (client: ConsumerClient): Promise<void> => {
     const { errorCode } = await client.beat()
     if (errorCode === ErrorCode.NONE) return
     expect(errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
     await client.join()
   }
-  /** Heartbeats until every partition is the member's. */
+  /** Heartbeats until the member owns every partition. */
   const expectOwnsAll = async (survivor: ConsumerClient): Promise<void> => {
     await vi.waitFor(async () => {
       await stay(survivor)
@@ -206,7 +206,7 @@ describe("members of the consumer protocol", () => {
     await expectOwnsAll(survivor)
   })
 
-  test("that owns its share", async () => {
+  test("that owns its assignment", async () => {
     const survivor = await open(fresh(), "survivor")
     const doomed = await open(survivor.groupId, "doomed")
     await survivor.join()
@@ -220,7 +220,7 @@ describe("members of the consumer protocol", () => {
     await expectOwnsAll(survivor)
   })
 
-  test("that is asked to give up partitions and never does, while it heartbeats", async () => {
+  test("that keeps heartbeating but never revokes its partitions", async () => {
     const holder = await open(fresh(), "holder")
     const survivor = await open(holder.groupId, "survivor")
     await holder.join({ rebalanceTimeoutMs: 1_000 })
@@ -230,7 +230,7 @@ describe("members of the consumer protocol", () => {
     }, IN_TIME)
     const all = holder.owned
     await survivor.join()
-    // It says that it still owns everything, whatever it is told.
+    // The member claims all partitions, whatever its assignment is.
     const insist = async () => (await holder.beat({ topicPartitions: all })).errorCode
     await vi.waitFor(async () => {
       await insist()
@@ -242,7 +242,7 @@ describe("members of the consumer protocol", () => {
     await expectOwnsAll(survivor)
   })
 
-  test("all of them: the group is empty and can be deleted", async () => {
+  test("together with all other members: the group is empty and can be deleted", async () => {
     const groupId = fresh()
     for (let i = 0; i < 5; i++) {
       const doomed = await open(groupId, `m${i}`)

@@ -1,6 +1,5 @@
 /**
- * What administers logs: records deleted by offset, the data directory and the producers of partitions, and every code that
- * they can answer with.
+ * The log administration APIs (DeleteRecords, log directories, DescribeProducers) and all their error codes.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -34,7 +33,7 @@ afterAll(async () => {
 
 const fresh = () => `log-${++names}`
 
-/** A topic of one partition with `records` records, a batch each. */
+/** Creates a topic with one partition and `records` records, one per batch. */
 const filled = async (records: number, configs: Readonly<Record<string, string>> = {}): Promise<Topic> => {
   const topic = await createTopic(peer, fresh(), configs)
   for (let i = 0; i < records; i++) expect((await produce(peer, topic, batchOf([`v${i}`]))).errorCode).toBe(0)
@@ -65,14 +64,14 @@ describe("DeleteRecords", () => {
     expect([kept.errorCode, kept.logStartOffset, kept.highWatermark]).toEqual([0, 3, 5])
   })
 
-  test("takes -1 for the high watermark, and appends go on behind it", async () => {
+  test("treats -1 as the high watermark, and appends continue after it", async () => {
     const topic = await filled(4)
     expect(await deleteRecords(topic.name, -1)).toEqual([ErrorCode.NONE, 4])
     expect(await earliest(topic.name)).toBe(4)
     expect((await produce(peer, topic, batchOf(["next"]))).baseOffset).toBe(4)
   })
 
-  test("keeps what producers have sent in mind: a deleted batch that comes again is not stored again", async () => {
+  test("keeps producer state: a retry of a deleted batch is not stored again", async () => {
     const topic = await createTopic(peer, fresh())
     const batch = (baseSequence: number) => batchOf(["v"], { producerId: 77, producerEpoch: 0, baseSequence })
     expect((await produce(peer, topic, batch(0))).errorCode).toBe(0)
@@ -98,7 +97,7 @@ describe("DeleteRecords", () => {
     expect((await fetchOne(peer, topic, { offset: 1 })).errorCode).toBe(ErrorCode.NONE)
   })
 
-  test("keeps the sequences of producers whose records are gone", async () => {
+  test("keeps the sequences of producers whose records are deleted", async () => {
     const topic = await createTopic(peer, fresh())
     const numbers = { producerId: 900, producerEpoch: 0 }
     const first = batchOf(["a", "b"], { ...numbers, baseSequence: 0 })
@@ -110,7 +109,7 @@ describe("DeleteRecords", () => {
     expect((await produce(peer, topic, batchOf(["c"], { ...numbers, baseSequence: 2 }))).baseOffset).toBe(2)
   })
 
-  test("answers a partition once, by the last word on it", async () => {
+  test("responds once for a repeated partition, using its last entry", async () => {
     const { name } = await filled(4)
     const topics = [
       { name, partitions: [{ partitionIndex: 0, offset: 99 }] },
@@ -147,7 +146,7 @@ describe("DeleteRecords", () => {
     expect(await deleteRecords(both.name, 1)).toEqual([ErrorCode.NONE, 1])
   })
 
-  test("a topic of the broker's own is INVALID_TOPIC_EXCEPTION", async () => {
+  test("an internal topic is INVALID_TOPIC_EXCEPTION", async () => {
     await peer.call(FindCoordinatorApi, 3, { key: "a-group", keyType: 0 })
     const answer = await peer.call(MetadataApi, 12, { topics: null })
     expect(answer.topics.map(({ name }) => name)).toContain("__consumer_offsets")
@@ -172,7 +171,7 @@ describe("DescribeLogDirs", () => {
     }
   })
 
-  test("shows the partitions that are asked for, and leaves out what is not here", async () => {
+  test("shows the requested partitions and omits unknown ones", async () => {
     const topic = await createTopic(peer, fresh(), {}, 3)
     const { results } = await logDirs([
       { topic: topic.name, partitions: [2, 0, 9, 2] },
@@ -192,7 +191,7 @@ describe("AlterReplicaLogDirs", () => {
     return answer.results.flatMap((topic) => topic.partitions.map((p) => [p.partitionIndex, p.errorCode]))
   }
 
-  test("to the directory where a replica already is, is a success; there is no other one", async () => {
+  test("succeeds for the replica's current directory, which is the only one", async () => {
     const { name } = await createTopic(peer, fresh(), {}, 2)
     const { logDir } = (await logDirs(null)).results[0]!
     for (const version of [1, 2]) {
@@ -229,7 +228,7 @@ describe("DescribeProducers", () => {
     for (const { lastTimestamp } of activeProducers) expect(lastTimestamp).toBeGreaterThanOrEqual(NOW)
   })
 
-  test("shows none where nobody numbers", async () => {
+  test("shows no producers if none is idempotent", async () => {
     expect((await producersOf((await filled(1)).name)).activeProducers).toEqual([])
   })
 
@@ -239,7 +238,7 @@ describe("DescribeProducers", () => {
     expect((await producersOf(name, 4)).errorCode).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   })
 
-  test("an impossible name is INVALID_TOPIC_EXCEPTION", async () => {
+  test("an invalid name is INVALID_TOPIC_EXCEPTION", async () => {
     expect((await producersOf("a b")).errorCode).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION)
     expect((await producersOf("")).errorCode).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION)
   })

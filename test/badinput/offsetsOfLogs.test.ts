@@ -1,5 +1,5 @@
 /**
- * ListOffsets, OffsetForLeaderEpoch and InitProducerId: every special value in every version, and what makes no sense.
+ * ListOffsets, OffsetForLeaderEpoch and InitProducerId: every special value in every version, and invalid input.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -46,7 +46,7 @@ interface ListOptions {
   readonly isolationLevel?: number
   readonly currentLeaderEpoch?: number
 }
-/** `[error, timestamp, offset, leaderEpoch]` of each partition of the answer. */
+/** Returns `[error, timestamp, offset, leaderEpoch]` for each partition of the response. */
 const list = async (name: string, timestamp: number, options: ListOptions = {}) => {
   const answer = await peer.call(ListOffsetsApi, options.version ?? 11, {
     replicaId: -1,
@@ -79,7 +79,7 @@ const filled = async (): Promise<Topic> => {
 }
 
 describe("ListOffsets", () => {
-  test("special timestamps, from the version on that knows each", async () => {
+  test("special timestamps, each from the version that introduced it", async () => {
     const { name } = await filled()
     const since = new Map([
       [MAX_TIMESTAMP, 7],
@@ -106,7 +106,7 @@ describe("ListOffsets", () => {
     }
   })
 
-  test("an empty log: its ends with the current epoch, no record by time", async () => {
+  test("an empty log: start and end have the current epoch, and no timestamp matches", async () => {
     const { name } = await freshTopic()
     for (const special of [LATEST, EARLIEST, EARLIEST_LOCAL])
       expect(await list(name, special)).toEqual([[NONE, -1, 0, 0]])
@@ -128,7 +128,7 @@ describe("ListOffsets", () => {
     expect(await list(name, lowest)).toEqual([[UNSUPPORTED_VERSION, -1, -1, -1]])
   })
 
-  test("after the records are deleted: the new start, its epoch, and nothing by time", async () => {
+  test("after records are deleted: the new start and its epoch, and no deleted record by time", async () => {
     const { name } = await filled()
     const remove = (offset: number) =>
       peer.call(DeleteRecordsApi, 2, {
@@ -218,7 +218,7 @@ describe("OffsetForLeaderEpoch", () => {
     }
   })
 
-  test("unknown partitions, and epochs that the client is wrong about", async () => {
+  test("unknown partitions and wrong leader epochs", async () => {
     const { name } = await filled()
     expect(await ends("nobody", [[0, 0]])).toEqual([[UNKNOWN_TOPIC_OR_PARTITION, -1, -1]])
     expect(

@@ -48,7 +48,7 @@ const freshTopic = (configs: Readonly<Record<string, string>> = {}): Promise<Top
 const garbage = (bytes: number) => new Uint8Array(bytes).fill(0x5a)
 const compressed = (values: ReadonlyArray<string>, codec: RecordBatch.Codec) => batchOf(values, { codec, compress })
 
-/** The rules that the bytes of one batch can break. */
+/** The invalid batches and their error codes. */
 const refusals: ReadonlyArray<{
   readonly name: string
   readonly code: ErrorCode
@@ -93,7 +93,7 @@ const refusals: ReadonlyArray<{
   { name: "null records", code: ErrorCode.INVALID_RECORD, records: () => null },
   { name: "no bytes of records", code: ErrorCode.INVALID_RECORD, records: () => new Uint8Array(0) },
   { name: "half a header", code: ErrorCode.INVALID_RECORD, records: () => batchOf(["a"]).slice(0, 30) },
-  { name: "a cut-off batch", code: ErrorCode.INVALID_RECORD, records: () => batchOf(["abc"]).slice(0, -1) },
+  { name: "a truncated batch", code: ErrorCode.INVALID_RECORD, records: () => batchOf(["abc"]).slice(0, -1) },
   {
     name: "a negative batch length",
     code: ErrorCode.CORRUPT_MESSAGE,
@@ -121,12 +121,12 @@ const refusals: ReadonlyArray<{
   { name: "a last delta of 2^31-1", code: ErrorCode.INVALID_RECORD, records: () => withCount(1, 0x7fffffff) },
   { name: "more records announced than there are", code: ErrorCode.INVALID_RECORD, records: () => withCount(2, 1) },
   {
-    name: "records that are no records",
+    name: "garbage instead of records",
     code: ErrorCode.INVALID_RECORD,
     records: () => patched(batchOf(["a"]), (view) => view.setUint32(RecordBatch.RECORDS_AT, 0xabababab))
   },
   {
-    name: "a transaction without a transactional id, before any other mistake",
+    name: "a transaction without a transactional id, reported before any other error",
     code: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
     records: () => batchOf(["a"], { transactional: true, producerId: 5, producerEpoch: 0, baseSequence: -1 })
   },
@@ -136,12 +136,12 @@ const refusals: ReadonlyArray<{
     records: () => batchOf(["a"], { producerId: 5, producerEpoch: 0, baseSequence: -1 })
   },
   {
-    name: "a time of more than an hour ahead",
+    name: "a timestamp more than an hour ahead",
     code: ErrorCode.INVALID_TIMESTAMP,
     records: () => buildBatch([{ timestamp: NOW + HOUR_MS + 600_000, value: utf8("a") }])
   },
   {
-    name: "a time before message.timestamp.before.max.ms",
+    name: "a timestamp before message.timestamp.before.max.ms",
     code: ErrorCode.INVALID_TIMESTAMP,
     records: () => buildBatch([{ timestamp: NOW - HOUR_MS, value: utf8("a") }]),
     configs: { "message.timestamp.before.max.ms": "60000" }
@@ -164,28 +164,28 @@ const refusals: ReadonlyArray<{
       records: () => batchOf(["a value ".repeat(40)], { codec, compress: (_codec, records) => damage(records) })
     })
     return [
-      { name: `${name} that is cut short`, ...damaged((records) => compress(codec, records).subarray(0, -5)) },
-      { name: `${name} of ${name}`, ...damaged((records) => compress(codec, compress(codec, records))) },
-      { name: `${name} that is none`, ...damaged((records) => records) },
-      { name: `${name} with bytes behind its end`, ...damaged((r) => Buffer.concat([compress(codec, r), garbage(9)])) },
-      { name: `${name} of nothing`, ...damaged(() => new Uint8Array(0)) }
+      { name: `truncated ${name}`, ...damaged((records) => compress(codec, records).subarray(0, -5)) },
+      { name: `${name} applied twice`, ...damaged((records) => compress(codec, compress(codec, records))) },
+      { name: `uncompressed bytes marked as ${name}`, ...damaged((records) => records) },
+      { name: `${name} with trailing bytes`, ...damaged((r) => Buffer.concat([compress(codec, r), garbage(9)])) },
+      { name: `empty ${name}`, ...damaged(() => new Uint8Array(0)) }
     ]
   }),
   {
-    name: "compressed bytes that do not decompress, where they are recompressed",
+    name: "invalid compressed bytes on a topic that recompresses",
     code: ErrorCode.INVALID_RECORD,
     records: () => batchOf(["a"], { codec: Codec.ZSTD, compress: () => garbage(40) }),
     configs: { "compression.type": "gzip" }
   },
   { name: "a kilobyte of ones", code: ErrorCode.CORRUPT_MESSAGE, records: () => new Uint8Array(1024).fill(0xff) },
-  // An int64 of our hot path is a double: what it cannot hold exactly must not become part of any state.
+  // The hot path holds an int64 as a double, so a value that it cannot represent exactly must not enter any state.
   {
     name: "a producer id beyond 2^53",
     code: ErrorCode.INVALID_RECORD,
     records: () => patched(sequenced(1, 0), (view) => view.setBigInt64(RecordBatch.PRODUCER_ID_AT, 2n ** 62n))
   },
   {
-    name: "a time beyond 2^53 where any time ahead is allowed",
+    name: "a timestamp beyond 2^53 on a topic that allows any future timestamp",
     code: ErrorCode.INVALID_TIMESTAMP,
     records: () => patched(batchOf(["a"]), (view) => view.setBigInt64(RecordBatch.BASE_TIMESTAMP_AT, 2n ** 62n)),
     configs: { "message.timestamp.after.max.ms": "9223372036854775807" }
@@ -224,7 +224,7 @@ describe("a batch that breaks a rule", () => {
     expect(batchesIn(await fetchOne(peer, topic))).toEqual([])
   })
 
-  test("is refused alone: its neighbours in the request are stored", async () => {
+  test("does not affect the other batches in the request", async () => {
     const topic = await createTopic(peer, `produce-${++names}`, {}, 3)
     const answer = await peer.call(ProduceApi, 12, {
       acks: -1,
@@ -251,7 +251,7 @@ describe("a batch that breaks a rule", () => {
     expect(await latestOffset(peer, topic, 2)).toBe(1)
   })
 
-  test("a null key on a compacted topic is named by its index", async () => {
+  test("a null key on a compacted topic is reported with its index", async () => {
     const topic = await freshTopic({ "cleanup.policy": "compact" })
     const records = buildBatch([
       { timestamp: NOW, key: utf8("k"), value: utf8("a") },
@@ -274,17 +274,17 @@ test("a transactional batch of a producer that no coordinator knows", async () =
     const { responses } = await peer.call(ProduceApi, 9, request)
     return responses[0]!.partitionResponses[0]!.errorCode
   }
-  // Nobody has asked for a coordinator yet, so that there is none; the code is the one that makes any client come again.
+  // No client has sent FindCoordinator, so there is no coordinator yet. Every client retries on this error code.
   expect(await codeOf()).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
   expect((await peer.call(FindCoordinatorApi, 3, { key: "t", keyType: 1 })).errorCode).toBe(ErrorCode.NONE)
   expect(await codeOf()).toBe(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
   expect(await latestOffset(peer, topic)).toBe(0)
-  // The id alone is no transaction.
+  // A transactional id alone does not make a batch transactional.
   const plain = await peer.call(ProduceApi, 9, { ...produceRequest(topic, batchOf(["a"])), transactionalId: "t" })
   expect(plain.responses[0]!.partitionResponses[0]!.errorCode).toBe(ErrorCode.NONE)
 })
 
-test("a refusal tells the log start where Kafka looks at the log before it refuses", async () => {
+test("a rejection has the log start offset in the same cases as in Kafka", async () => {
   const topic = await freshTopic()
   for (let i = 0; i < 3; i++) await produce(peer, topic, batchOf(["a"]))
   await peer.call(DeleteRecordsApi, 2, {
@@ -306,7 +306,7 @@ test("a refusal tells the log start where Kafka looks at the log before it refus
   expect(await told(zstd, { version: 6 })).toEqual([ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, -1])
 })
 
-describe("what a produce names", () => {
+describe("the fields of a produce request", () => {
   test("acks outside of -1, 0 and 1", async () => {
     const topic = await freshTopic()
     for (const acks of [2, -2, 127, -32768]) {
@@ -333,13 +333,13 @@ describe("what a produce names", () => {
     expect(await code(peer, topic, batch, { version: 13, partition: 9 })).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   })
 
-  test("the broker's own topics", async () => {
+  test("internal topics", async () => {
     await peer.call(FindCoordinatorApi, 4, { keyType: 0, coordinatorKeys: ["g"] })
     const offsets = { name: "__consumer_offsets", topicId: ZERO_UUID }
     expect((await produce(peer, offsets, batchOf(["a"]))).errorCode).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION)
   })
 
-  test("every version stores and answers", async () => {
+  test("every version stores and responds", async () => {
     const topic = await freshTopic()
     for (let version = 3; version <= 13; version++) {
       const answer = await produce(peer, topic, batchOf([`v${version}`]), { version })
@@ -349,7 +349,7 @@ describe("what a produce names", () => {
     expect(batchesIn(await fetchOne(peer, topic))).toHaveLength(11)
   })
 
-  test("no topics, no partitions: an empty answer", async () => {
+  test("no topics or no partitions: an empty response", async () => {
     const topic = await freshTopic()
     expect((await peer.call(ProduceApi, 9, { acks: -1, timeoutMs: 1 })).responses).toEqual([])
     const none = await peer.call(ProduceApi, 9, { acks: 1, timeoutMs: 1, topicData: [{ name: topic.name }] })
@@ -358,7 +358,7 @@ describe("what a produce names", () => {
 })
 
 describe("acks=0", () => {
-  test("has no answer and stores", async () => {
+  test("stores without a response", async () => {
     const topic = await freshTopic()
     peer.ask(ProduceApi, 9, produceRequest(topic, batchOf(["a"]), { acks: 0 }))
     expect((await produce(peer, topic, batchOf(["b"]))).baseOffset).toBe(1)
@@ -381,15 +381,15 @@ describe("acks=0", () => {
 })
 
 describe("min.insync.replicas", () => {
-  test("above the number of replicas asks for all of them, as with Kafka 4", async () => {
+  test("above the number of replicas requires all replicas, as in Kafka 4", async () => {
     const topic = await freshTopic({ "min.insync.replicas": "2" })
     for (const acks of [-1, 1]) expect((await produce(peer, topic, batchOf(["a"]), { acks })).errorCode).toBe(0)
     expect(await latestOffset(peer, topic)).toBe(2)
   })
 
-  test("below it: acks=all is refused before anything is stored, other values are not", async () => {
+  test("if not met, acks=all is rejected before anything is stored, and other acks values are accepted", async () => {
     const topic = await freshTopic({ "min.insync.replicas": "2" })
-    // As if another replica had fallen behind: a node on its own has none.
+    // Simulates a lagging replica, because a single node has no followers.
     broker.partitions.find(topic.name, 0)!.replicas = 2
     const answer = await produce(peer, topic, batchOf(["a"]))
     expect(answer).toMatchObject({ errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, baseOffset: -1, logStartOffset: 0 })
@@ -401,7 +401,7 @@ describe("min.insync.replicas", () => {
   })
 })
 
-test("a topic that is deleted under its producer", async () => {
+test("a topic that is deleted while a producer writes to it", async () => {
   const topic = await freshTopic()
   expect((await produce(peer, topic, batchOf(["a"]), { version: 13 })).errorCode).toBe(ErrorCode.NONE)
   using other = await Peer.connect(broker.port)

@@ -1,6 +1,5 @@
 /**
- * Idempotent producers, as an enemy and as an unlucky client send them: repeated, reordered, with gaps, by an old epoch, and
- * over a restart.
+ * Batches from idempotent producers: duplicated, reordered, with gaps, with an old epoch, and across a restart.
  */
 import { rmSync } from "node:fs"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -34,7 +33,7 @@ const SEQUENCE_MAX = 0x7fffffff
 const ANOTHER = { producerId: 9, producerEpoch: 0, baseSequence: 0 }
 
 describe("idempotent producers", () => {
-  test("a duplicate is answered with the original offset, and stored once", async () => {
+  test("a duplicate gets the original offset and is stored once", async () => {
     const topic = await freshTopic()
     await produce(peer, topic, batchOf(["somebody else"]))
     expect((await produce(peer, topic, sequenced(1, 0, 3))).baseOffset).toBe(1)
@@ -44,12 +43,12 @@ describe("idempotent producers", () => {
     expect(await latestOffset(peer, topic)).toBe(5)
   })
 
-  test("a duplicate of what is still on its way to the disk", async () => {
+  test("a duplicate of a batch that is not yet durable", async () => {
     const dataDir = temporaryDirectory()
     await using durable = await startBroker({ dataDir })
     using retrier = await Peer.connect(durable.port)
     const topic = await createTopic(retrier, "in-flight")
-    // In one segment of TCP: all are in the mailbox before the first one is durable.
+    // Sent in one TCP segment, so all requests are in the mailbox before the first is durable.
     for (let i = 0; i < 3; i++) retrier.ask(ProduceApi, 9, produceRequest(topic, sequenced(2, 0, 2)))
     for (let i = 0; i < 3; i++) retrier.ask(ProduceApi, 9, produceRequest(topic, sequenced(2, 2, 2)))
     const offsets: Array<number> = []
@@ -66,7 +65,7 @@ describe("idempotent producers", () => {
     rmSync(dataDir, { recursive: true, force: true })
   })
 
-  test("a producer of the broker that was at this address before is not taken for one of this broker", async () => {
+  test("a producer of an earlier broker at the same address is not mistaken for a producer of this broker", async () => {
     await using earlier = await startBroker()
     using before = await Peer.connect(earlier.port)
     const fresh = { transactionalId: null, transactionTimeoutMs: 60_000 }
@@ -85,7 +84,7 @@ describe("idempotent producers", () => {
     }
   })
 
-  test("gaps, repetitions of a part, and old batches beyond the window", async () => {
+  test("gaps, partial duplicates, and old batches outside the window", async () => {
     const topic = await freshTopic()
     const code = async (batch: Uint8Array) => (await produce(peer, topic, batch)).errorCode
     expect(await code(sequenced(3, 0))).toBe(ErrorCode.NONE)
@@ -122,7 +121,7 @@ describe("idempotent producers", () => {
     expect(await latestOffset(peer, topic)).toBe(9)
   })
 
-  test("state is that of a partition, and a refused batch leaves none", async () => {
+  test("state is per partition, and a rejected batch leaves no state", async () => {
     const topic = await createTopic(peer, `produce-${++names}`, {}, 2)
     const batch = sequenced(7, 0)
     batch[70]! ^= 1
@@ -131,7 +130,7 @@ describe("idempotent producers", () => {
     expect((await produce(peer, topic, sequenced(7, 99), { partition: 1 })).errorCode).toBe(ErrorCode.NONE)
   })
 
-  test("state outlives a clean stop and a kill -9", async () => {
+  test("state survives a clean shutdown and a kill -9", async () => {
     const dataDir = temporaryDirectory()
     const node = new BrokerProcess(await freePort(), dataDir, ["--log-level", "error"])
     try {
@@ -150,7 +149,8 @@ describe("idempotent producers", () => {
         expect(await produce(client, topic, sequenced(8, next))).toMatchObject({ errorCode: 0, baseOffset: next })
       }
       expect((await produce(client, topic, sequenced(8, 0))).baseOffset).toBe(0)
-      // Records may be older than a producer id lives: what counts is when the broker saw them.
+      // Record timestamps may be older than the producer id expiration. Expiration uses the time at which the broker
+      // received them.
       const aged = await createTopic(client, "aged")
       const old = () => buildBatch([{ timestamp: Date.now() - 172_800_000, value: utf8("old") }], ANOTHER)
       expect((await produce(client, aged, old())).baseOffset).toBe(0)

@@ -42,8 +42,8 @@ const freshTopic = (configs: Readonly<Record<string, string>> = {}): Promise<Top
 
 const compressed = (values: ReadonlyArray<string>, codec: RecordBatch.Codec) => batchOf(values, { codec, compress })
 
-describe("topics that change what they store", () => {
-  test("LogAppendTime stamps the batch and the answer", async () => {
+describe("topics that rewrite batches", () => {
+  test("LogAppendTime sets the timestamp in the batch and in the response", async () => {
     const topic = await freshTopic({ "message.timestamp.type": "LogAppendTime" })
     const before = Date.now()
     const answer = await produce(peer, topic, buildBatch([{ timestamp: 12_345, value: utf8("a") }]), { version: 3 })
@@ -53,12 +53,12 @@ describe("topics that change what they store", () => {
     const [batch] = batchesIn(await fetchOne(peer, topic))
     expect(RecordBatch.isLogAppendTime(batch!, 0)).toBe(true)
     expect(RecordBatch.maxTimestamp(batch!, 0)).toBe(answer.logAppendTimeMs)
-    // Times far ahead do not matter where the broker's time counts.
+    // A timestamp far in the future is accepted, because the broker replaces it.
     const far = buildBatch([{ timestamp: NOW + 30 * HOUR_MS, value: utf8("b") }])
     expect((await produce(peer, topic, far)).errorCode).toBe(ErrorCode.NONE)
   })
 
-  test("LogAppendTime: a retry is told the time of what is stored", async () => {
+  test("LogAppendTime: a retry gets the timestamp of the stored batch", async () => {
     const topic = await freshTopic({ "message.timestamp.type": "LogAppendTime" })
     const first = await produce(peer, topic, sequenced(31, 0))
     while (Date.now() === first.logAppendTimeMs) await produce(peer, topic, batchOf(["another"]))
@@ -68,7 +68,7 @@ describe("topics that change what they store", () => {
     expect(RecordBatch.maxTimestamp(stored!, 0)).toBe(first.logAppendTimeMs)
   })
 
-  test("the change of message.timestamp.type reaches the next produce", async () => {
+  test("a change of message.timestamp.type applies to the next produce", async () => {
     const topic = await freshTopic()
     expect((await produce(peer, topic, batchOf(["a"]))).logAppendTimeMs).toBe(-1)
     await peer.call(IncrementalAlterConfigsApi, 1, {
@@ -89,7 +89,7 @@ describe("topics that change what they store", () => {
     ["snappy", Codec.SNAPPY],
     ["lz4", Codec.LZ4],
     ["zstd", Codec.ZSTD]
-  ] as const)("compression.type=%s recompresses whatever comes", async (type, codec) => {
+  ] as const)("compression.type=%s recompresses every codec", async (type, codec) => {
     const topic = await freshTopic({ "compression.type": type })
     const values = ["one", "two", "z".repeat(500)]
     for (const sent of Object.values(Codec)) {
@@ -104,7 +104,7 @@ describe("topics that change what they store", () => {
     }
   })
 
-  test("max.message.bytes is looked at again after the recompression", async () => {
+  test("max.message.bytes is checked again after recompression", async () => {
     const topic = await freshTopic({ "compression.type": "uncompressed", "max.message.bytes": "1000" })
     expect((await produce(peer, topic, compressed(["y".repeat(5000)], Codec.GZIP))).errorCode).toBe(
       ErrorCode.MESSAGE_TOO_LARGE

@@ -1,4 +1,4 @@
-/** Compressed batches that hold much more than they weigh: bounded, off the event loop, and in their order. */
+/** Highly compressed batches: decompression is bounded, runs off the event loop, and preserves the order of batches. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -36,7 +36,7 @@ afterAll(async () => {
   await broker.close()
 })
 
-/** One record of `bytes` zeros, numbered for an idempotent producer. */
+/** Builds an idempotent batch with one record of `bytes` zeros. */
 const zeros = (bytes: number, codec: RecordBatch.Codec, baseSequence = 0): Uint8Array =>
   buildBatch([{ timestamp: NOW, key: new Uint8Array(1), value: new Uint8Array(bytes) }], {
     codec,
@@ -46,8 +46,8 @@ const zeros = (bytes: number, codec: RecordBatch.Codec, baseSequence = 0): Uint8
     baseSequence
   })
 
-describe("a batch that unfolds to", () => {
-  test.each([Codec.GZIP, Codec.LZ4, Codec.ZSTD])("more than 128 MiB is refused (codec %i)", async (codec) => {
+describe("a batch that decompresses to", () => {
+  test.each([Codec.GZIP, Codec.LZ4, Codec.ZSTD])("more than 128 MiB is rejected (codec %i)", async (codec) => {
     const topic = await createTopic(peer, `too-far-${codec}`, {})
     const answer = await produce(peer, topic, zeros(130 * MIB, codec), { version: 9 })
     expect(answer).toMatchObject({ errorCode: ErrorCode.MESSAGE_TOO_LARGE, baseOffset: -1 })
@@ -55,7 +55,7 @@ describe("a batch that unfolds to", () => {
     expect(await latestOffset(peer, topic)).toBe(0)
   })
 
-  test.each(["producer", "gzip"])("some MiB is stored, with compression.type=%s", async (type) => {
+  test.each(["producer", "gzip"])("20 MiB is stored, with compression.type=%s", async (type) => {
     const topic = await createTopic(peer, `far-${type}`, { "compression.type": type })
     expect((await produce(peer, topic, zeros(20 * MIB, Codec.ZSTD))).errorCode).toBe(ErrorCode.NONE)
     const [batch] = batchesIn(await fetchOne(peer, topic))
@@ -64,14 +64,14 @@ describe("a batch that unfolds to", () => {
   })
 })
 
-test("batches behind a large one keep their order: of one request, of one connection, with any acks", async () => {
+test("batches after a large batch keep their order, within a request and a connection, with any acks", async () => {
   const topic = await createTopic(peer, "in-order", {}, 2)
   const [large, small] = [zeros(30 * MIB, Codec.ZSTD, 0), zeros(10, Codec.NONE, 1)]
   const requestOf = (partitions: ReadonlyArray<readonly [number, Uint8Array]>, acks: number) => ({
     ...produceRequest(topic, null, { acks }),
     topicData: [{ name: topic.name, partitionData: partitions.map(([index, records]) => ({ index, records })) }]
   })
-  // The sequences 0, 1, 2, 3 of one producer: any other order would be refused.
+  // The sequences 0, 1, 2, 3 of one producer: any other order would be rejected.
   const answers = await Promise.all([
     peer.call(
       ProduceApi,
@@ -115,10 +115,10 @@ test("batches behind a large one keep their order: of one request, of one connec
   ])
 })
 
-describe("records are found by their own times", () => {
+describe("records are found by their own timestamps", () => {
   const times = [NOW - 3000, NOW - 1000, NOW - 2000]
   const claims = [-1n, 0n, BigInt(NOW + 9_000_000)]
-  test.each([Codec.NONE, Codec.GZIP, Codec.LZ4])("whatever maxTimestamp says (codec %i)", async (codec) => {
+  test.each([Codec.NONE, Codec.GZIP, Codec.LZ4])("regardless of maxTimestamp (codec %i)", async (codec) => {
     const topic = await createTopic(peer, `times-${codec}`, {})
     for (const claim of claims) {
       const batch = buildBatch(
@@ -139,7 +139,7 @@ describe("records are found by their own times", () => {
   })
 })
 
-test("a topic that limits times looks at each record's", async () => {
+test("a topic that limits timestamps checks every record", async () => {
   const topic = await createTopic(peer, "limited", { "message.timestamp.before.max.ms": "60000" })
   const records = [{ timestamp: NOW - 3_600_000 }, { timestamp: NOW }]
   const answer = await produce(peer, topic, buildBatch(records, { codec: Codec.GZIP, compress }), { version: 9 })
@@ -148,7 +148,7 @@ test("a topic that limits times looks at each record's", async () => {
   expect((await produce(peer, topic, batchOf(["timely"]))).errorCode).toBe(ErrorCode.NONE)
 })
 
-test("a search by time in a batch that unfolds to 30 MiB leaves others their turns", async () => {
+test("a search by timestamp in a batch that decompresses to 30 MiB does not block the event loop", async () => {
   const topic = await createTopic(peer, "searched", {})
   expect((await produce(peer, topic, zeros(30 * MIB, Codec.GZIP))).errorCode).toBe(ErrorCode.NONE)
   let turns = 0
@@ -164,6 +164,6 @@ test("a search by time in a batch that unfolds to 30 MiB leaves others their tur
   })
   answered = true
   expect(found.topics[0]!.partitions[0]).toMatchObject({ errorCode: ErrorCode.NONE, offset: 0, timestamp: NOW })
-  // The thread works for tens of milliseconds, in which an idle loop turns thousands of times.
+  // The worker thread needs tens of milliseconds, in which an idle event loop ticks thousands of times.
   expect(turns).toBeGreaterThan(100)
 })

@@ -1,6 +1,6 @@
 /**
- * Quotas as clients meet them: answers that tell to pause, connections that are not read meanwhile, and everybody else
- * undisturbed. Pauses are short here; their arithmetic is tested with a clock of its own beside `quota/ClientQuotas`.
+ * Quotas as clients see them: throttle times in responses, muted connections, and no effect on other clients. The
+ * pauses here are short. The tests of `quota/ClientQuotas` check the arithmetic with a test clock.
  */
 import { rmSync } from "node:fs"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -57,7 +57,7 @@ const clientNamed = async (clientId: string): Promise<Peer> => {
   peer.clientId = clientId
   return peer
 }
-/** A client of its own with these quotas. */
+/** Returns a client with a new client id and these quotas. */
 const limited = async (changes: Readonly<Record<string, number>>): Promise<Peer> => {
   const clientId = `limited-${++names}`
   await alter(root, [["client-id", clientId]], changes)
@@ -72,10 +72,10 @@ const timed = async <A>(run: () => Promise<A>): Promise<readonly [A, number]> =>
 }
 
 describe("producer_byte_rate", () => {
-  test("in every version the answer comes at once, and what comes after it waits for the pause", async () => {
+  test("in every version the response is immediate, and the next request waits for the throttle time", async () => {
     const topic = await freshTopic()
     for (const version of [3, 5, 6, 9, 12]) {
-      // A hundred thousand at once are free, ten seconds' worth; 3,000 more are paid back in 300 ms.
+      // The burst allowance is 100,000 bytes (ten seconds' worth). The 3,000 extra bytes take 300 ms to pay back.
       const client = await limited({ producer_byte_rate: 10_000 })
       const request = produceRequest(topic, batchOfBytes(103_000))
       const [answer, tookMs] = await timed(() => client.call(ProduceApi, version, request))
@@ -87,7 +87,7 @@ describe("producer_byte_rate", () => {
     }
   })
 
-  test("requests that came together are handled one after the other's pause; none is lost", async () => {
+  test("each pipelined request waits for the pause of the previous one, and none is lost", async () => {
     const topic = await freshTopic()
     const client = await limited({ producer_byte_rate: 100_000 })
     const request = produceRequest(topic, batchOfBytes(1_010_000))
@@ -96,12 +96,12 @@ describe("producer_byte_rate", () => {
     const [, tookMs] = await timed(async () => {
       for (let i = 0; i < 4; i++) await client.frame()
     })
-    // 1,040,000 bytes, of which a million are free.
+    // 1,040,000 bytes, of which the burst allowance covers 1,000,000.
     expect(tookMs).toBeGreaterThan(250)
     expect(await latestOffset(root, topic)).toBe(4)
   })
 
-  test("acks=0 has no answer to tell it, and pauses all the same", async () => {
+  test("acks=0 is throttled although it has no response", async () => {
     const topic = await freshTopic()
     const client = await limited({ producer_byte_rate: 100_000 })
     client.ask(ProduceApi, 9, produceRequest(topic, batchOfBytes(1_020_000), { acks: 0 }))
@@ -118,12 +118,12 @@ describe("producer_byte_rate", () => {
     const other = await clientNamed("somebody")
     const answer = await other.call(ProduceApi, 9, produceRequest(topic, batchOfBytes(100_000)))
     expect(answer).toMatchObject({ throttleTimeMs: 0, responses: [{ partitionResponses: [{ errorCode: 0 }] }] })
-    // The same client by another connection is served, and told to pause.
+    // The same client on another connection is served and gets a throttle time.
     const again = await clientNamed(client.clientId!)
     expect((await again.call(ProduceApi, 9, produceRequest(topic, batchOfBytes(1)))).throttleTimeMs).toBeGreaterThan(0)
   })
 
-  test("muted connections that go are forgotten; a half-sent frame of one holds up nobody", async () => {
+  test("muted connections are released when they close, and their partial frames block no other client", async () => {
     const topic = await freshTopic()
     for (let i = 0; i < 20; i++) {
       const client = await limited({ producer_byte_rate: 1 })
@@ -143,7 +143,7 @@ describe("consumer_byte_rate", () => {
     return topic
   }
 
-  test("in every version a fetch that would be too much is empty at once, and the next one gets it after the pause", async () => {
+  test("in every version a fetch over the quota returns empty immediately, and the next gets the records after the pause", async () => {
     const topic = await filled(2, 55_000)
     const inVersion = async (version: number) => {
       const client = await limited({ consumer_byte_rate: 10_000 })
@@ -160,7 +160,7 @@ describe("consumer_byte_rate", () => {
     await Promise.all([4, 7, 8, 12, 16].map(inVersion))
   })
 
-  test("a session outlives a throttled fetch; a full one that is throttled has none", async () => {
+  test("a session survives a throttled fetch, and a throttled full fetch creates no session", async () => {
     const topic = await filled(2, 55_000)
     const client = await limited({ consumer_byte_rate: 10_000 })
     const request = { ...fetchRequest([topic], { partitionMaxBytes: 1 }), sessionEpoch: 0 }
@@ -181,7 +181,7 @@ describe("consumer_byte_rate", () => {
     expect(full.throttleTimeMs).toBeGreaterThan(0)
   })
 
-  test("an answer holds no more than may be used at once, but one whole batch; min.bytes is bounded by it", async () => {
+  test("the burst allowance limits the response and min.bytes, but one whole batch is always returned", async () => {
     const topic = await filled(20, 1_000)
     const client = await limited({ consumer_byte_rate: 500 })
     const request = fetchRequest([topic], { minBytes: 1 << 20, maxWaitMs: 600_000 })
@@ -192,7 +192,7 @@ describe("consumer_byte_rate", () => {
     expect(batchesIn(whole.responses[0]!.partitions[0]!)).toHaveLength(1)
   })
 
-  test("a fetch that has parked is held to the quota when it wakes", async () => {
+  test("the quota applies to a waiting fetch when it wakes", async () => {
     const topic = await freshTopic()
     const client = await limited({ consumer_byte_rate: 1_000 })
     const parked = client.call(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 20_000 }))
@@ -206,7 +206,7 @@ describe("consumer_byte_rate", () => {
   })
 })
 
-test("request_percentage: who uses the processor too much is paused, and told by whatever answer comes", async () => {
+test("request_percentage: a client that uses too much CPU time is throttled in any response", async () => {
   const topic = await freshTopic()
   const client = await limited({ request_percentage: 0.001 })
   const told: Array<number> = []
@@ -235,8 +235,8 @@ describe("controller_mutation_rate", () => {
   const codes = (answers: ReadonlyArray<{ readonly errorCode: number }>) => answers.map(({ errorCode }) => errorCode)
   const EXCEEDED = ErrorCode.THROTTLING_QUOTA_EXCEEDED
 
-  test("CreateTopics: refused from version 6 on, carried out with a pause before", async () => {
-    // Eleven seconds' worth at once: 110 partitions.
+  test("CreateTopics: rejected from version 6 on, and executed with a throttle time in older versions", async () => {
+    // The burst allowance is eleven seconds' worth: 110 partitions.
     const client = await limited({ controller_mutation_rate: 10 })
     const first = await create(client, 7, [100, 30, 1, 1])
     expect(codes(first.topics)).toEqual([0, 0, EXCEEDED, EXCEEDED])
@@ -247,7 +247,7 @@ describe("controller_mutation_rate", () => {
     expect(older.throttleTimeMs).toBeGreaterThan(0)
   })
 
-  test("a request that is only judged counts too; one that is refused for another reason does not", async () => {
+  test("a validate-only request counts, but a request rejected for another reason does not", async () => {
     const client = await limited({ controller_mutation_rate: 10 })
     expect(codes((await create(client, 7, [0, -7])).topics)).toEqual([
       ErrorCode.INVALID_PARTITIONS,
@@ -273,14 +273,14 @@ describe("controller_mutation_rate", () => {
     }
     expect(codes(await grow(3, topics[0]!, 130))).toEqual([0])
     expect(codes(await grow(3, topics[1]!, 2))).toEqual([EXCEEDED])
-    // The connection was muted until all was paid back: each of these is the first after a pause.
+    // The connection was muted until the quota was paid back, so each of these requests is the first after a pause.
     expect(codes(await grow(2, topics[1]!, 4))).toEqual([0])
     expect(codes(await remove(6, topics[0]!))).toEqual([0])
     expect(codes(await remove(5, topics[1]!))).toEqual([EXCEEDED])
   })
 })
 
-test("connection_creation_rate: one too many is closed unserved, after a moment; others are served", async () => {
+test("connection_creation_rate: a connection over the quota is closed after a delay, and others are served", async () => {
   await alter(root, [["ip", "127.0.0.1"]], { connection_creation_rate: 1 })
   try {
     let served = 0
@@ -297,7 +297,7 @@ test("connection_creation_rate: one too many is closed unserved, after a moment;
         }
       )
     }
-    // Ten seconds' worth at once.
+    // The burst allowance is ten seconds' worth.
     expect(served).toBeGreaterThanOrEqual(10)
     expect(refused).toBeInstanceOf(ConnectionClosed)
   } finally {
@@ -306,7 +306,7 @@ test("connection_creation_rate: one too many is closed unserved, after a moment;
   expect((await (await clientNamed("after")).call(ApiVersionsApi, 0, {})).errorCode).toBe(0)
 })
 
-test("quotas are there after a restart, and in force", async () => {
+test("quotas still apply after a restart", async () => {
   const node = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "error"])
   try {
     await node.start()

@@ -1,8 +1,8 @@
 /**
- * Readers that stop reading, and connections that do nothing: they cost bounded memory, and nobody else's time.
+ * Consumers that stop reading, and idle connections: they use bounded memory and do not delay other clients.
  *
- * Memory is the resident set of a broker process of its own. The bound of the node's undrained answers is 256 MiB; what is
- * asserted is that bound, the commit ring and a broker under load together, with room for the garbage collector.
+ * Memory is the resident set of a separate broker process. The asserted limit covers the 256 MiB limit on undrained
+ * responses, the commit ring and a broker under load, with headroom for the garbage collector.
  */
 import { readFileSync, rmSync } from "node:fs"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
@@ -57,7 +57,7 @@ afterAll(async () => {
   expect(output).not.toMatch(/\bbug\b|Error:|The fiber .* failed/)
 })
 
-/** What a failed test leaves open would be in the way of the next one. */
+/** Connections that a failed test leaves open would disturb the next test. */
 const opened: Array<Peer> = []
 afterEach(() => {
   for (const each of opened.splice(0)) each.reset()
@@ -86,7 +86,7 @@ const expectProducesSucceed = async (topic: Topic): Promise<void> => {
   )
 }
 
-/** A reader that asks for much and takes nothing of it. */
+/** Opens a connection that sends many fetches and reads no response. */
 const stuckReader = async (
   topic: Topic,
   requests: number,
@@ -99,8 +99,8 @@ const stuckReader = async (
   return reader
 }
 
-describe("readers that take nothing", () => {
-  test("of a thousand connections, half idle, half stuck: bounded memory, and produces succeed", async () => {
+describe("consumers that do not read", () => {
+  test("1,000 connections, half idle and half stuck: memory is bounded, and produce requests succeed", async () => {
     const ticks = await createTopic(peer, "ticks")
     const idle = await Promise.all(Array.from({ length: CONNECTIONS / 2 }, connect))
     await Promise.all(
@@ -110,18 +110,18 @@ describe("readers that take nothing", () => {
           : stuckReader(small, 40, (n) => (i * 40 + n) % SMALL, 1)
       )
     )
-    // Answered in its turn: all that the stuck ones asked for has been looked at by then.
+    // A round trip. When it returns, the broker has handled the requests of the stuck consumers.
     await peer.call(MetadataApi, 12, { topics: [] })
     await expectProducesSucceed(ticks)
     expect(residentMib()).toBeLessThan(RESIDENT_MIB_MAX)
     expect(idle.filter((each) => each.isClosed)).toEqual([])
-    // Who is idle is served when it asks.
+    // An idle connection is still served.
     const answer = await idle[7]!.call(MetadataApi, 12, { topics: [{ name: small.name }] })
     expect(answer.topics[0]!.errorCode).toBe(0)
   })
 
-  test("one that stops in the middle while the log goes round the ring: the others read and write on", async () => {
-    // Each is stuck with views of the ring at another place of the log.
+  test("a consumer that stalls while the ring wraps around does not block other clients", async () => {
+    // Each consumer is stuck with views of the ring at a different log position.
     const stuck: Array<Peer> = []
     for (let round = 0; round < 12; round++) {
       await produceMany(large, 20, 900_000)
@@ -132,14 +132,15 @@ describe("readers that take nothing", () => {
       expect(batchesIn(answer)).toHaveLength(3)
     }
     expect(residentMib()).toBeLessThan(RESIDENT_MIB_MAX)
-    // One of those that were not given up reads on: whole answers with right checksums, though the ring went round.
+    // A consumer that the broker has not disconnected resumes. It gets a whole response although the ring has wrapped
+    // around.
     const last = stuck.at(-1)!
     last.readAgain()
     const frame = await last.frame()
     expect(frame.length).toBeGreaterThan(4 * 900_000)
   })
 
-  test("small answers do not pin large buffers", async () => {
+  test("small responses do not pin large buffers", async () => {
     const stuck = await Promise.all(
       Array.from({ length: 10 }, () => stuckReader(small, 1000, (i) => (i * 7) % SMALL, 1))
     )
@@ -150,7 +151,7 @@ describe("readers that take nothing", () => {
   })
 })
 
-test("a sender that stops in the middle of a frame holds up nobody", async () => {
+test("a client that stops in the middle of a frame blocks no other client", async () => {
   const halves = await Promise.all(Array.from({ length: 200 }, connect))
   for (const half of halves) {
     half.send(Buffer.from([0, 16, 0, 0, 0, 0, 0, 9]))

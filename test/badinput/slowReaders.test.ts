@@ -64,8 +64,8 @@ const expectProducersUndisturbed = async (): Promise<void> => {
   expect(residentMib()).toBeLessThan(RESIDENT_MIB_MAX)
 }
 
-describe("producers beside consumers", () => {
-  test("some that read what is long past, again and again", async () => {
+describe("producers continue while consumers", () => {
+  test("repeatedly read old records", async () => {
     let reading = true
     let answers = 0
     // Frames are counted, not decoded: this process must not be what the producers wait for.
@@ -87,7 +87,7 @@ describe("producers beside consumers", () => {
     expect(batchesIn(whole).map((batch) => RecordBatch.baseOffset(batch, 0))).toEqual([3, 4, 5, 6])
   })
 
-  test("some that ask for all there is and take none of it", async () => {
+  test("request everything and read nothing", async () => {
     for (let i = 0; i < 30; i++) {
       const reader = await connect()
       reader.stopReading()
@@ -99,12 +99,12 @@ describe("producers beside consumers", () => {
         )
       await reader.flushed()
     }
-    // Answered in its turn: all that the stuck ones asked for has been looked at by then.
+    // A round trip. When it returns, the broker has handled the requests of the stuck consumers.
     await peer.call(MetadataApi, 12, { topics: [] })
     await expectProducersUndisturbed()
   })
 
-  test("one that stops in the middle of an answer of 16 MiB and goes on later", async () => {
+  test("pause in the middle of a 16 MiB response and resume later", async () => {
     const reader = await connect()
     reader.stopReading()
     const request = fetchRequest([old], { maxBytes: 0x7fffffff, partitionMaxBytes: 0x7fffffff })
@@ -120,7 +120,7 @@ describe("producers beside consumers", () => {
     }
   })
 
-  test("a thousand that wait for more than comes", async () => {
+  test("wait with 1,000 fetches for more data than arrives", async () => {
     for (let i = 0; i < 20; i++) {
       const waiter = await connect()
       const request = fetchRequest([ticks], { offset: 0, minBytes: 16 * MIB, maxWaitMs: 100_000 })

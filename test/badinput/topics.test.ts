@@ -1,5 +1,5 @@
 /**
- * Topics, partitions and configs that cannot be: the code of each rule, and nothing made where one is broken.
+ * Invalid topics, partitions and configs: the error code of each rule. A rejected request must create nothing.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -99,7 +99,7 @@ describe("CreateTopics", () => {
     ],
     ["an unknown config", ErrorCode.INVALID_CONFIG, () => withConfig("no.such.config", "1")],
     ["a null config", ErrorCode.INVALID_CONFIG, () => withConfig("retention.ms", null)],
-    ["a config that is no number", ErrorCode.INVALID_CONFIG, () => withConfig("retention.ms", "soon")],
+    ["a config that is not a number", ErrorCode.INVALID_CONFIG, () => withConfig("retention.ms", "soon")],
     ["a number too large", ErrorCode.INVALID_CONFIG, () => withConfig("retention.ms", "99999999999999999999")],
     ["retention.ms below -1", ErrorCode.INVALID_CONFIG, () => withConfig("retention.ms", "-2")],
     ["segment.bytes below 1 MiB", ErrorCode.INVALID_CONFIG, () => withConfig("segment.bytes", "1048575")],
@@ -115,7 +115,7 @@ describe("CreateTopics", () => {
     expect(await existing()).not.toContain(asked.name)
   })
 
-  test("the longest name, all characters, and what looks like nonsense but is allowed", async () => {
+  test("accepts the longest name, all legal characters, and odd but valid names", async () => {
     for (const name of ["n".repeat(249), "aZ09._-", "...", "-", "_"])
       expect(await codeOf({ name })).toBe(ErrorCode.NONE)
     expect((await produce(peer, { name: "n".repeat(249), topicId: "" }, batchOf(["a"]))).errorCode).toBe(0)
@@ -129,7 +129,7 @@ describe("CreateTopics", () => {
     expect((await peer.call(MetadataApi, 12, { topics: [] })).brokers).toHaveLength(1)
   })
 
-  test("names that differ by '.' and '_' only collide", async () => {
+  test("names that differ only in '.' and '_' collide", async () => {
     const name = fresh()
     expect(await codeOf({ name: `${name}.a_b` })).toBe(ErrorCode.NONE)
     expect(await codeOf({ name: `${name}_a.b` })).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION)
@@ -142,7 +142,7 @@ describe("CreateTopics", () => {
     expect(codes.filter((code) => code === ErrorCode.NONE)).toHaveLength(1)
   })
 
-  test("a name twice in one request is refused once, its neighbours are made", async () => {
+  test("a duplicate name in one request is rejected once, and the other topics are created", async () => {
     const [twice, once] = [fresh(), fresh()]
     const answer = await create([{ name: twice }, { name: once }, { name: twice }])
     expect(answer.map((t) => [t.name, t.errorCode]).sort()).toEqual(
@@ -154,7 +154,7 @@ describe("CreateTopics", () => {
     expect(await existing()).not.toContain(twice)
   })
 
-  test("validateOnly makes nothing, and finds what is wrong", async () => {
+  test("validateOnly reports errors and creates nothing", async () => {
     const name = fresh()
     expect(await codeOf({ name }, { validateOnly: true })).toBe(ErrorCode.NONE)
     expect(await codeOf({ name, numPartitions: 0 }, { validateOnly: true })).toBe(ErrorCode.INVALID_PARTITIONS)
@@ -162,7 +162,7 @@ describe("CreateTopics", () => {
     expect(await codeOf({ name })).toBe(ErrorCode.NONE)
   })
 
-  test("many at once for the same name: exactly one wins", async () => {
+  test("concurrent requests for the same name: exactly one succeeds", async () => {
     const name = fresh()
     const peers = await Promise.all(Array.from({ length: 20 }, () => Peer.connect(node.port)))
     const asked = { topics: [{ name, numPartitions: 1, replicationFactor: 1 }], timeoutMs: 10_000 }
@@ -179,7 +179,7 @@ describe("Metadata with auto-creation", () => {
     (await peer.call(MetadataApi, 9, { topics: [{ name }], allowAutoTopicCreation: true, ...more })).topics[0]!
       .errorCode
 
-  test("makes what may be, and nothing of what may not", async () => {
+  test("creates only valid topics, and only if the request allows it", async () => {
     for (const name of ["", ".", "..", "a b", "../x", "n".repeat(250), "a\0"]) {
       expect(await named(name)).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION)
     }
@@ -201,7 +201,7 @@ describe("DeleteTopics", () => {
   const remove = async (name: string | null, topicId = ZERO_UUID) =>
     (await peer.call(DeleteTopicsApi, 6, { topics: [{ name, topicId }], timeoutMs: 10_000 })).responses[0]!.errorCode
 
-  test("what names nothing, or too much", async () => {
+  test("an unknown topic, or both a name and an id", async () => {
     const topic = await createTopic(peer, fresh())
     expect(await remove("no-such-topic")).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     expect(await remove(null, "AAAAAAAAAAAAAAAAAAAAAQ")).toBe(ErrorCode.UNKNOWN_TOPIC_ID)
@@ -218,7 +218,7 @@ describe("CreatePartitions", () => {
     (await peer.call(CreatePartitionsApi, 3, { topics: [{ name, count, assignments }], timeoutMs: 10_000 })).results[0]!
       .errorCode
 
-  test("counts and assignments that cannot be", async () => {
+  test("invalid counts and assignments", async () => {
     const { name } = await createTopic(peer, fresh(), {}, 3)
     expect(await grow(name, 3)).toBe(ErrorCode.INVALID_PARTITIONS)
     expect(await grow(name, 2)).toBe(ErrorCode.INVALID_PARTITIONS)
@@ -233,7 +233,7 @@ describe("CreatePartitions", () => {
   })
 })
 
-test("CreatePartitions of more than 10,000 in one request makes none", async () => {
+test("CreatePartitions with more than 10,000 partitions in one request creates none", async () => {
   const topics = [await createTopic(peer, fresh()), await createTopic(peer, fresh())]
   const asked = topics.map(({ name }) => ({ name, count: 5_002, assignments: null }))
   const answer = await peer.call(CreatePartitionsApi, 3, { topics: asked, timeoutMs: 10_000 })
@@ -265,7 +265,7 @@ describe("configs", () => {
     return (await peer.call(DescribeConfigsApi, 4, { resources })).results[0]!.configs[0]!.value
   }
 
-  test("alterations that cannot be, all or nothing", async () => {
+  test("an invalid change alters nothing", async () => {
     const { name } = await createTopic(peer, fresh())
     expect(await alter("no-such-topic", [["retention.ms", SET, "1"]])).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     expect(await alter(name, [["no.such", SET, "1"]])).toBe(ErrorCode.INVALID_CONFIG)
@@ -291,7 +291,7 @@ describe("configs", () => {
     expect(await value(name, "retention.ms")).toBe("1000")
   })
 
-  test("resources that cannot be", async () => {
+  test("invalid resources", async () => {
     const describe_ = async (resourceType: number, resourceName: string) =>
       (await peer.call(DescribeConfigsApi, 4, { resources: [{ resourceType, resourceName, configurationKeys: null }] }))
         .results[0]!.errorCode

@@ -1,6 +1,6 @@
 /**
- * What a producer sends around the beginning of a transaction, out of order or out of place: nothing may keep the transaction from its
- * end, or a batch from its place.
+ * Out-of-order and non-transactional batches around the start of a transaction. They must not keep the transaction from
+ * ending, or reorder its batches.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -30,7 +30,7 @@ const sendAt = async (client: TransactionClient, topic: Topic, baseSequence: num
   return answer.responses[0]!.partitionResponses[0]!.errorCode as ErrorCode
 }
 
-test("the second batch of a transaction does not begin it", async () => {
+test("the second batch of a transaction cannot start it", async () => {
   const topic = await createTopic(peer, "second-first")
   const client = new TransactionClient(peer, "second-first", 2)
   await client.initialize()
@@ -40,7 +40,7 @@ test("the second batch of a transaction does not begin it", async () => {
   await expect.poll(() => committedValues(peer, topic)).toEqual(["0", "1"])
 })
 
-test("no plain batch comes into an open transaction, whatever epoch it claims, and the transaction ends", async () => {
+test("a non-transactional batch with any epoch is rejected during a transaction, which still commits", async () => {
   const topic = await createTopic(peer, "plain-between")
   const client = new TransactionClient(peer, "plain-between", 2)
   await client.initialize()

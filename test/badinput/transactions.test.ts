@@ -1,6 +1,6 @@
 /**
- * Transactions word by word, in both generations of the protocol: what readers of committed records see and when, and what a producer
- * is told that breaks the rules.
+ * Transactions request by request, in v1 and v2 (KIP-890): what read_committed consumers see and when, and the errors
+ * for a producer that breaks the rules.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
@@ -28,7 +28,7 @@ afterAll(async () => {
   await node[Symbol.asyncDispose]()
 })
 
-describe.each([1, 2] as const)("generation %i", (generation) => {
+describe.each([1, 2] as const)("transactions v%i", (generation) => {
   let topic: Topic
   beforeAll(async () => {
     topic = await createTopic(peer, `records-${generation}`, {}, 2)
@@ -39,7 +39,7 @@ describe.each([1, 2] as const)("generation %i", (generation) => {
     expect(await producer.send(topic, value, partition)).toBe(ErrorCode.NONE)
   }
 
-  test("records are seen when their transaction is committed, in all partitions, and never when it is aborted", async () => {
+  test("records become visible in all partitions on commit, and never after an abort", async () => {
     const producer = client("seen")
     expect(await producer.initialize()).toBe(ErrorCode.NONE)
     const epoch = producer.producerEpoch
@@ -62,7 +62,7 @@ describe.each([1, 2] as const)("generation %i", (generation) => {
     await vi.waitFor(async () => expect(await committedValues(peer, topic, 0)).toEqual(["first", "third"]), IN_TIME)
   })
 
-  test("one transaction after the other, without a pause", async () => {
+  test("back-to-back transactions", async () => {
     const producer = client("busy")
     await producer.initialize()
     const before = await latestOffset(peer, topic, 1)
@@ -78,7 +78,7 @@ describe.each([1, 2] as const)("generation %i", (generation) => {
     }, IN_TIME)
   })
 
-  test("a producer that begins again fences the one before and ends what that left open", async () => {
+  test("a restarted producer fences its predecessor and aborts its open transaction", async () => {
     const old = client("fenced")
     await old.initialize()
     await write(old, "left open", 0)
@@ -96,20 +96,20 @@ describe.each([1, 2] as const)("generation %i", (generation) => {
     }, IN_TIME)
   })
 
-  test("a transaction whose time is over is aborted", async () => {
+  test("a transaction that times out is aborted", async () => {
     const producer = client("slow")
-    // Long enough to begin in, on a busy machine too.
+    // Long enough to start the transaction on a busy host.
     await producer.initialize(1_500)
     const before = await latestOffset(peer, topic, 1)
     await write(producer, "too late", 1)
     await vi.waitFor(async () => expect(await latestOffset(peer, topic, 1)).toBe(before + 2), IN_TIME)
-    // The node's own abort looks like an end whose answer was lost to the second generation, but as the wrong one.
+    // In v2, a commit after the broker's abort looks like a retried EndTxn with the wrong outcome.
     expect(await producer.end(true)).toBe(generation === 1 ? ErrorCode.PRODUCER_FENCED : ErrorCode.INVALID_TXN_STATE)
     expect(await committedValues(peer, topic, 1)).not.toContain("too late")
   })
 })
 
-test("our own client, which the command line and the console read with, leaves aborted records out", async () => {
+test("the built-in client of the CLI and the console omits aborted records", async () => {
   const topic = await createTopic(peer, "read-by-ourselves")
   const producer = new TransactionClient(peer, "read by ourselves", 2)
   await producer.initialize()
@@ -125,7 +125,7 @@ test("our own client, which the command line and the console read with, leaves a
   await vi.waitFor(async () => expect(await read()).toEqual(["first", "second"]), IN_TIME)
 })
 
-test("a partition that the coordinator does not know of takes nothing", async () => {
+test("a partition that was not added to the transaction rejects the batch", async () => {
   const topic = await createTopic(peer, "unknown-to-the-coordinator")
   const producer = new TransactionClient(peer, "says nothing", 1)
   await producer.initialize()
@@ -133,7 +133,7 @@ test("a partition that the coordinator does not know of takes nothing", async ()
   expect(await latestOffset(peer, topic)).toBe(0)
 })
 
-test("offsets join a transaction by a topic's name, and in the newest version by its id", async () => {
+test("offsets are added to a transaction by topic name, and in the newest version by topic id", async () => {
   const topic = await createTopic(peer, "offsets-of-transactions", {}, 2)
   const producer = new TransactionClient(peer, "offsets by id", 2)
   await producer.initialize()
@@ -168,7 +168,7 @@ test("offsets join a transaction by a topic's name, and in the newest version by
   await vi.waitFor(async () => expect(await committed()).toBe(4), IN_TIME)
 })
 
-test("an operator's marker with a later epoch keeps nobody from the end of the transaction", async () => {
+test("an operator's marker with a later epoch does not keep the transaction from ending", async () => {
   const topic = await createTopic(peer, "marked-too-high", {}, 2)
   const producer = new TransactionClient(peer, "marked too high", 1)
   await producer.initialize()
@@ -182,11 +182,11 @@ test("an operator's marker with a later epoch keeps nobody from the end of the t
   await peer.call(WriteTxnMarkersApi, 1, { markers: [{ ...marker, topics }] })
   expect(await producer.end(true)).toBe(ErrorCode.NONE)
   await vi.waitFor(async () => expect(await committedValues(peer, topic, 1)).toEqual(["in 1"]), IN_TIME)
-  // Its successor does not wait for it either.
+  // The next producer with this transactional id is not blocked either.
   expect(await new TransactionClient(peer, "marked too high", 1).initialize()).toBe(ErrorCode.NONE)
 })
 
-test("a batch that began a transaction and was refused is not overtaken by the one behind it", async () => {
+test("a rejected first batch of a transaction is not overtaken by the next batch", async () => {
   const topic = await createTopic(peer, "overtaken")
   const old = new TransactionClient(peer, "overtaken", 1)
   await old.initialize()
@@ -196,14 +196,14 @@ test("a batch that began a transaction and was refused is not overtaken by the o
   expect(await old.send(topic, "second")).toBe(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
   old.skip(topic, -1)
   expect(await old.send(topic, "first")).toBe(ErrorCode.NONE)
-  // The second generation begins each epoch at 0.
+  // In v2, the sequences of each epoch start at 0.
   const fresh = new TransactionClient(peer, "begins in its middle", 2)
   await fresh.initialize()
   fresh.skip(topic)
   expect(await fresh.send(topic, "second")).toBe(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
 })
 
-test("a transaction without an id is no request", async () => {
+test("an empty transactional id is INVALID_REQUEST", async () => {
   const producer = new TransactionClient(peer, "", 2)
   expect(await producer.end(true)).toBe(ErrorCode.INVALID_REQUEST)
   expect(await producer.add({ name: "overtaken", topicId: "" })).toBe(ErrorCode.INVALID_REQUEST)

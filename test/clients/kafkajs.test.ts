@@ -1,5 +1,5 @@
 /**
- * kafkajs, unmodified: no flexible versions, its own idea of errors, eager groups.
+ * Unmodified kafkajs, which uses no flexible versions, has its own error handling, and rebalances eagerly.
  */
 import { randomUUID } from "node:crypto"
 import { CompressionTypes, type Consumer, Kafka, logLevel } from "kafkajs"
@@ -85,7 +85,7 @@ describe("kafkajs", () => {
     await Promise.all([consumer.disconnect(), producer.disconnect()])
   })
 
-  it("shares a topic among members that come and go, from committed offsets on", async () => {
+  it("rebalances a topic as members join and leave, and resumes from committed offsets", async () => {
     const topic = randomUUID()
     const producer = kafka.producer()
     await producer.connect()

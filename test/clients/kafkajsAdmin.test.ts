@@ -1,5 +1,5 @@
 /**
- * kafkajs's admin client, unmodified: each API that it has, against one broker.
+ * The unmodified kafkajs admin client: each of its APIs against one broker.
  */
 import { randomUUID } from "node:crypto"
 import {
@@ -30,7 +30,7 @@ afterAll(async () => {
   await broker.close()
 })
 
-/** A topic of one partition with so many records, a second apart. */
+/** Creates a topic with one partition and `count` records, one second apart. */
 const filled = async (count: number): Promise<string> => {
   const topic = randomUUID()
   await admin.createTopics({ topics: [{ topic, numPartitions: 1 }] })
@@ -57,7 +57,7 @@ describe("kafkajs admin", () => {
     expect(cluster.clusterId).toHaveLength(22)
   })
 
-  it("finds first, last and timed offsets of a topic", async () => {
+  it("finds the earliest and latest offsets of a topic, and offsets by timestamp", async () => {
     const topic = await filled(10)
     expect(await admin.fetchTopicOffsets(topic)).toEqual([{ partition: 0, offset: "10", high: "10", low: "0" }])
     expect(await admin.fetchTopicOffsetsByTimestamp(topic, 1_700_000_003_500)).toEqual([{ partition: 0, offset: "4" }])
@@ -77,7 +77,7 @@ describe("kafkajs admin", () => {
     await expect(admin.deleteGroups([groupId])).rejects.toThrow()
   })
 
-  it("refuses to delete a group with a member", async () => {
+  it("cannot delete a group with a member", async () => {
     const topic = await filled(1)
     const groupId = `g-${topic}`
     const consumer = kafka.consumer({ groupId, sessionTimeout: 6000, maxWaitTimeInMs: 100 })
@@ -93,9 +93,9 @@ describe("kafkajs admin", () => {
     expect(await admin.deleteGroups([groupId])).toEqual([{ groupId, errorCode: 0 }])
   })
 
-  it("deletes records, and no reader sees them again", async () => {
+  it("deletes records, which moves the log start", async () => {
     const topic = await filled(10)
-    // kafkajs looks for the leader in what it knows already.
+    // kafkajs looks up the leader in its cached metadata, so load that first.
     await admin.fetchTopicOffsets(topic)
     await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: "6" }] })
     expect(await admin.fetchTopicOffsets(topic)).toEqual([{ partition: 0, offset: "10", high: "10", low: "6" }])
@@ -132,7 +132,7 @@ describe("kafkajs admin", () => {
     ).rejects.toThrow()
   })
 
-  it("is told that there is no authorizer", async () => {
+  it("gets an error because there is no authorizer", async () => {
     const acl = {
       resourceType: 2 as AclResourceTypes,
       resourceName: "t",

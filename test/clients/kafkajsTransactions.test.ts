@@ -1,5 +1,6 @@
 /**
- * kafkajs's transactions, unmodified: those of the first generation, in which the client names each partition before it writes there.
+ * Transactions with unmodified kafkajs. It uses transactions v1, in which the client adds each partition before it
+ * writes to it.
  */
 import { randomUUID } from "node:crypto"
 import { type Admin, type Consumer, Kafka, logLevel, type Producer } from "kafkajs"
@@ -36,7 +37,7 @@ const teller = async (transactionalId: string): Promise<Producer> => {
   return producer
 }
 
-/** A reader from the first record on, which says when it has so many. */
+/** Starts a consumer at the first record. `has` resolves when it has read a given number of records. */
 const reader = async (topic: string, readUncommitted: boolean) => {
   const values: Array<string> = []
   const waiting = new Set<() => void>()
@@ -59,7 +60,10 @@ const reader = async (topic: string, readUncommitted: boolean) => {
   return { values, has }
 }
 
-/** Offsets of a transaction count when its end has reached the group: a moment after the commit was answered. */
+/**
+ * Waits for the offset. A transaction's offsets take effect when its marker reaches the group, shortly after the commit
+ * returns.
+ */
 const committed = async (groupId: string, topic: string, expected: string): Promise<void> => {
   const offset = async () => (await admin.fetchOffsets({ groupId, topics: [topic] }))[0]?.partitions[0]?.offset
   await expect.poll(offset, { timeout: 30_000 }).toBe(expected)
@@ -89,7 +93,7 @@ describe("kafkajs in transactions", { timeout: 60_000 }, () => {
     expect(await (await reader(topic, true)).has(3)).toEqual(["first", "lost", "second"])
   })
 
-  it("shows an open transaction to readers of uncommitted records only", async () => {
+  it("shows an open transaction to read_uncommitted consumers only", async () => {
     const topic = await newTopic()
     const transaction = await (await teller(`t-${topic}`)).transaction()
     const [careful, curious] = [await reader(topic, false), await reader(topic, true)]
@@ -100,7 +104,7 @@ describe("kafkajs in transactions", { timeout: 60_000 }, () => {
     expect(await careful.has(2)).toEqual(["a", "b"])
   })
 
-  it("is refused when a younger producer has its transactional id", async () => {
+  it("is fenced by a newer producer with the same transactional id", async () => {
     const topic = await newTopic()
     const old = await (await teller(`t-${topic}`)).transaction()
     await old.send({ topic, messages: [{ value: "old" }] })

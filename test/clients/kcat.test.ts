@@ -1,7 +1,7 @@
 /**
- * kcat, on the librdkafka that the machine has: the older half of every codec, and groups of librdkafka's making.
+ * kcat on the host's librdkafka, which covers the older versions of the APIs and librdkafka's consumer groups.
  *
- * Where kcat is missing the tests are skipped and say so; CI installs it.
+ * If kcat is missing, the tests are skipped with a note. CI installs it.
  */
 import { spawn, spawnSync } from "node:child_process"
 import { randomUUID } from "node:crypto"
@@ -31,7 +31,7 @@ const kcat = async (args: ReadonlyArray<string>, input = ""): Promise<string> =>
   })
   child.stdin.end(input)
   const [code] = await once(child, "close")
-  if (code !== 0) throw new Error(`kcat ${args.join(" ")} ended with ${code}: ${err}`)
+  if (code !== 0) throw new Error(`kcat ${args.join(" ")} exited with ${code}: ${err}`)
   return out
 }
 
@@ -65,7 +65,7 @@ describe.skipIf(missing)("kcat", () => {
     expect(await kcat(["-Q", "-t", `${topic}:0:1`])).toContain("offset 0")
   })
 
-  it("consumes in a group and goes on where it left off", async () => {
+  it("consumes in a group and resumes from the committed offset", async () => {
     const topic = randomUUID()
     const group = `g-${topic}`
     const read = async (n: number) =>

@@ -1,5 +1,5 @@
 /**
- * @platformatic/kafka, unmodified: the newest versions that a Node client speaks, topic ids, fetch sessions.
+ * Unmodified @platformatic/kafka: the newest API versions of any Node client, topic ids and fetch sessions.
  */
 import { randomUUID } from "node:crypto"
 import { Admin, Consumer, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka"

@@ -1,6 +1,6 @@
 /**
- * @platformatic/kafka's admin client, unmodified: its newest versions of each administrative API, and the group protocol of
- * KIP-848.
+ * The unmodified @platformatic/kafka admin client: its newest version of each admin API, and the KIP-848 group
+ * protocol.
  */
 import { randomUUID } from "node:crypto"
 import { Admin, Consumer, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka"
@@ -57,7 +57,7 @@ describe("@platformatic/kafka admin", () => {
     expect(offsets[0]?.partitions[0]).toMatchObject({ partitionIndex: 3, offset: 0n })
   })
 
-  it("alters configs as a whole and one by one", async () => {
+  it("alters configs in full and incrementally", async () => {
     const topic = await filled(1)
     const resource = { resourceType: TOPIC, resourceName: topic } as const
     await admin.alterConfigs({ resources: [{ ...resource, configs: [{ name: "retention.ms", value: "60000" }] }] })
@@ -117,7 +117,7 @@ describe("@platformatic/kafka admin", () => {
     expect(quotas[0]?.values).toEqual([{ key: "producer_byte_rate", value: 4096 }])
   })
 
-  it("consumes in a group of the consumer protocol, and goes on where it left off", async () => {
+  it("consumes with the consumer protocol and resumes from the committed offset", async () => {
     const topic = await filled(4)
     const read = async (count: number) => {
       const consumer = new Consumer({

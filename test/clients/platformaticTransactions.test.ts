@@ -1,5 +1,5 @@
 /**
- * @platformatic/kafka's transactions, unmodified: records and a consumer's offsets, aborts, a younger producer.
+ * Transactions with unmodified @platformatic/kafka: records and consumer offsets, aborts, and fencing.
  */
 import { randomUUID } from "node:crypto"
 import { Admin, Consumer, type Message, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka"
@@ -29,7 +29,10 @@ const newTopic = async (): Promise<string> => {
   return topic
 }
 
-/** Without a producer id this client asks for the epoch after 0:0, and is refused where the transactional id has another one. */
+/**
+ * By default this client sends producer id 0 and epoch 0, which is rejected if the transactional id has another
+ * producer id.
+ */
 const NONE = { producerId: -1n, producerEpoch: -1 }
 
 const teller = (transactionalId: string) =>
@@ -37,7 +40,7 @@ const teller = (transactionalId: string) =>
 
 type Read = Message<string, string, string, string>
 
-/** Reads from the first record, or from the group's offset on, until it has so many. */
+/** Reads `count` records, from the group's committed offset or else from the first record. */
 const read = async (topic: string, isolationLevel: number, count: number, groupId: string = randomUUID()) => {
   const consumer = new Consumer({ ...base(), groupId, deserializers: stringDeserializers })
   const stream = await consumer.consume({
@@ -81,7 +84,7 @@ describe("@platformatic/kafka in transactions", { timeout: 60_000 }, () => {
     await producer.close()
   })
 
-  it("is refused when a younger producer has its transactional id", async () => {
+  it("is fenced by a newer producer with the same transactional id", async () => {
     const topic = await newTopic()
     const [old, young] = [teller(`t-${topic}`), teller(`t-${topic}`)]
     const send = async (producer: typeof old, value: string) => {

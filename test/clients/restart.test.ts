@@ -1,5 +1,5 @@
 /**
- * Clients that live through a restart and through a kill -9 of the broker: they go on by themselves.
+ * Clients must recover without help from a restart and from a kill -9 of the broker.
  */
 import { Kafka, logLevel } from "kafkajs"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
@@ -13,7 +13,7 @@ beforeEach(async () => {
 })
 afterEach(() => broker.dispose())
 
-describe.each(["SIGTERM", "SIGKILL"] as const)("a broker that ends by %s and comes back", (signal) => {
+describe.each(["SIGTERM", "SIGKILL"] as const)("a broker that restarts after %s", (signal) => {
   it("keeps records, groups and committed offsets", async () => {
     const kafka = new Kafka({
       clientId: "restart",

@@ -1,6 +1,6 @@
 /**
- * Three nodes are stopped in order and started again, one after the other, while an unmodified client writes: it is told of no error, and
- * all that it was told is there.
+ * A graceful rolling restart of three nodes while an unmodified client writes. The client must see no error, and every
+ * acknowledged record must be in the log.
  */
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
@@ -22,7 +22,7 @@ beforeAll(async () => {
 afterAll(() => nodes.dispose(), PATIENCE_MS)
 
 it(
-  "a rolling restart is no error to a producer of kafkajs",
+  "a rolling restart causes no error in a kafkajs producer",
   async () => {
     const kafka = new Kafka({ clientId: "rolling", brokers: [...nodes.bootstraps], logLevel: logLevel.NOTHING })
     const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })
@@ -31,7 +31,7 @@ it(
     let stopped = false
     const write = async (partition: number): Promise<void> => {
       for (let i = 0; !stopped; i++) {
-        // Any error that the client does not get over by itself ends the test.
+        // Any error that the client's own retries do not resolve fails the test.
         const [answer] = await producer.send({ topic: TOPIC, acks: -1, messages: [{ partition, value: String(i) }] })
         told[partition]!.set(Number(answer!.baseOffset), String(i))
       }

@@ -1,15 +1,16 @@
 /**
- * Text scenarios: what is done, `----`, and what came of it.
+ * Runs text scenarios: commands, `----`, and their output.
  *
- * A file is a list of blocks, an empty line between two: command lines, `----`, the trace (`ok` when there is none). Lines that
- * begin with `#` are remarks. One scenario lives through a whole file. It knows no test runner: the mutations run them too.
+ * A file is a list of blocks separated by empty lines. A block has command lines, `----` and the trace (`ok` if it is
+ * empty). Lines that start with `#` are comments. One scenario instance runs a whole file. This module does not depend
+ * on a test runner, because the mutation tests use it too.
  */
 export interface TextScenario {
-  /** Runs one command line; the lines of its trace. */
+  /** Runs one command line and returns the lines of its trace. */
   readonly run: (line: string) => ReadonlyArray<string>
 }
 
-/** The file with the traces as they are now. */
+/** Returns the file's text with the current traces. */
 export const rewrite = (source: string, scenario: TextScenario): string => {
   const blocks = source.split(/\n\n+/).filter((block) => block.trim() !== "")
   return `${blocks.map((block) => rewriteBlock(block.trim().split("\n"), scenario)).join("\n\n")}\n`

@@ -1,12 +1,12 @@
 /**
- * A test for each text scenario of a folder (`rewrite.ts` has the format). `REWRITE=1` writes the traces as they are now: commit a
- * rewrite only if you understand it.
+ * Runs a folder's text scenarios as tests (`rewrite.ts` describes the format). `REWRITE=1` writes the current traces to
+ * the files. Commit a rewrite only if you understand the change.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { expect, test } from "vitest"
 import { rewrite, type TextScenario } from "./rewrite.ts"
 
-/** A test for each `.txt` file of the folder. */
+/** Defines a test for each `.txt` file in the folder. */
 export const testScenarios = (folder: URL, begin: () => TextScenario): void => {
   for (const name of readdirSync(folder).filter((file) => file.endsWith(".txt"))) {
     test(`scenario ${name}`, () => {

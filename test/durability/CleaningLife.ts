@@ -1,6 +1,6 @@
 /**
- * What a compacted partition goes through between two crashes: keyed appends, passes of the cleaner, reads that are under way
- * while files are swapped, a clock that jumps so that tombstones have their time. `KeyedLog` says what may be found.
+ * The workload of a compacted partition between two crashes: keyed appends, cleaner passes, reads during file swaps,
+ * and clock jumps that expire tombstones. `KeyedLog` defines the valid results.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
@@ -13,7 +13,7 @@ import { NODE_ID, type StorageStack } from "./StorageStack.ts"
 export const TOPIC_ID = "TTTTTTTTTTTTTTTTTTTTTA"
 export const DELETE_RETENTION_MS = 60_000
 
-/** The real clock, and what a test has added to it. */
+/** The real clock plus an offset that the test controls. */
 export class ShiftedTime {
   shiftMs = 0
 
@@ -55,7 +55,7 @@ export interface CleaningLife {
 export const partitionOf = (stack: StorageStack) => stack.partitions.findById(TOPIC_ID, 0)!
 const nowOf = ({ stack }: CleaningLife) => stack.stores.context.nowMillis()
 
-/** Everything readable, held against everything sent. */
+/** Checks all readable records against the records that were sent. */
 export const verifyWhole = Effect.fnUntraced(function* (life: CleaningLife) {
   const { log, stack } = life
   const partition = partitionOf(stack)
@@ -74,7 +74,7 @@ const append = (life: CleaningLife) =>
     { concurrency: "unbounded", discard: true }
   )
 
-/** A pass, with readers at random offsets in flight while files are swapped and removed. */
+/** Runs a cleaner pass while reads at random offsets are in flight. */
 const cleanUnderReaders = (life: CleaningLife) => {
   const { stack, random } = life
   const reader = Effect.suspend(() => {
@@ -90,7 +90,7 @@ const cleanUnderReaders = (life: CleaningLife) => {
   return Effect.all([stack.cleaner.round, reader, reader, reader], { concurrency: "unbounded", discard: true })
 }
 
-/** What a reader in flight has got is right by the rules, whichever of the old and the new files it came from. */
+/** Checks the result of an in-flight read, whether it came from the old or the new files. */
 const verifyPart = ({ log, isAlive, stack }: CleaningLife, bytes: Uint8Array, end: number): void => {
   if (!isAlive() || bytes.length === 0) return
   const { segments } = partitionOf(stack).store
@@ -99,7 +99,10 @@ const verifyPart = ({ log, isAlive, stack }: CleaningLife, bytes: Uint8Array, en
   log.verify(bytes, { start, end, nowMillis, untouchedFrom: segments.endOffset, isUnderSwap: true })
 }
 
-/** Only a topic that is not compacted has large batches written straight to its files. They are still there when it is compacted again. */
+/**
+ * Sets cleanup.policy. Only an uncompacted topic writes large batches directly to its files, and they remain when
+ * compaction is enabled again.
+ */
 export const setPolicy = ({ stack }: CleaningLife, value: "compact" | "delete") =>
   stack.metadata.propose(
     {
@@ -111,7 +114,7 @@ export const setPolicy = ({ stack }: CleaningLife, value: "compact" | "delete") 
     60_000
   )
 
-/** Runs `steps` steps. Succeeds when they are done; what happens after a crash is of no interest. */
+/** Runs `steps` steps. Results after a crash are ignored. */
 export const liveCleaning = Effect.fnUntraced(function* (life: CleaningLife, steps: number) {
   const { random, stack } = life
   for (let step = 0; step < steps && life.isAlive(); step++) {

@@ -1,14 +1,14 @@
 /**
- * What commits of offsets were asked for and acknowledged, and which offset a reader may find after all of them.
+ * The history of requested and acknowledged offset commits, and the offsets that a reader may find afterward.
  *
- * A partition's committed offset is a register. A commit that ended before an acknowledged one began can no longer be what
- * is read; one without an answer may have happened or not. So the offset read must be that of a commit which no
- * acknowledged one follows: neither an older one nor one that nobody asked for.
+ * A partition's committed offset is a register. A commit that ended before an acknowledged commit started can no longer
+ * be read. A commit without a response may or may not have happened. So the offset read must belong to a requested
+ * commit that no acknowledged commit follows.
  */
 interface Commit {
   readonly offset: number
   readonly began: number
-  /** After this step it happens no more; infinite while it may. */
+  /** The step after which the commit can no longer take effect. Infinite while it still can. */
   ended: number
   outcome: "asked" | "acknowledged" | "unknown"
 }
@@ -16,7 +16,7 @@ interface Commit {
 export interface FoundOffset {
   readonly group: string
   readonly partition: number
-  /** -1: none is committed. */
+  /** The committed offset, or -1 if there is none. */
   readonly offset: number
 }
 
@@ -35,7 +35,7 @@ export class CommitHistory {
   #step = 0
   #reading = false
 
-  /** Fails as `ask` does. */
+  /** Runs `ask` and records the commit. Rejects if `ask` rejects. */
   async commit(group: string, partition: number, offset: number, ask: () => Promise<unknown>): Promise<void> {
     const key = `${group}/${partition}`
     const commit: Commit = { offset, began: this.#step++, ended: Number.POSITIVE_INFINITY, outcome: "asked" }
@@ -52,7 +52,9 @@ export class CommitHistory {
     if (!this.#reading) this.#forget(key)
   }
 
-  /** The broker's process is dead: commits that their clients gave up have happened by now, or never will. */
+  /**
+   * Records that the broker process has exited. Commits that clients gave up on have happened by now, or never will.
+   */
   brokerEnded(): void {
     for (const commits of this.#commits.values()) {
       for (const commit of commits)
@@ -61,7 +63,9 @@ export class CommitHistory {
     this.#step++
   }
 
-  /** Throws when `read` found an offset that no order of the commits explains. Commits may go on meanwhile. */
+  /**
+   * Throws if `read` returns an offset that no order of the commits explains. Commits may continue during the check.
+   */
   async check(read: () => Promise<ReadonlyArray<FoundOffset>>): Promise<void> {
     this.#reading = true
     const found = await read()

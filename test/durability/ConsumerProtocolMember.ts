@@ -1,9 +1,9 @@
 /**
- * A member of a group of the consumer protocol (KIP-848) that lives through the death of its broker.
+ * A consumer protocol (KIP-848) group member that survives a crash of its broker.
  *
- * It does what the protocol asks of a client and no more: one connection, one request at a time, the same member id for life.
- * What it is given it owns at once, what it is asked to give up it drops at once. Written for this test, so that whatever
- * hangs is the broker's.
+ * It does only what the protocol requires, with one connection, one request at a time and a fixed member id. It owns
+ * assigned partitions and releases revoked partitions immediately. It is this simple so that any hang is the broker's
+ * fault.
  */
 import { randomUUID } from "node:crypto"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -44,7 +44,7 @@ class ConsumerProtocolMember {
   readonly #memberId = randomUUID()
   #topicId = ""
   #epoch = 0
-  /** Owned partition → next offset to read, once it is known. */
+  /** The next offset to read, once known, by owned partition. */
   #positions = new Map<number, number | undefined>()
 
   constructor(parts: MemberParts) {
@@ -58,7 +58,7 @@ class ConsumerProtocolMember {
         while (!this.stopped) await this.#turn(peer)
         await this.#leave(peer)
       } catch (failure) {
-        // The broker is dead, or it says that this member is: what follows depends on the epoch alone.
+        // The broker is down or has fenced this member. The next step depends only on the epoch.
         this.#note(failure instanceof Error ? failure.message : String(failure))
         await new Promise((next) => setTimeout(next, RECONNECT_MS))
       }
@@ -128,7 +128,7 @@ class ConsumerProtocolMember {
     }
   }
 
-  /** The offsets behind what was read, by partition. */
+  /** Fetches, and returns the next offset to read by partition. */
   async #fetch(peer: Peer): Promise<ReadonlyMap<number, number>> {
     const partitions = [...this.#positions].map(([partition, fetchOffset]) => ({
       partition,
@@ -139,7 +139,7 @@ class ConsumerProtocolMember {
     }))
     const read = new Map<number, number>()
     if (partitions.length === 0) {
-      // Nothing to read, and nothing that would wait: the next heartbeat must not follow at once.
+      // With no partitions there is no fetch to wait in, so pause before the next heartbeat.
       await peer.call(MetadataApi, 12, { topics: [{ name: this.#parts.topic }] })
       await new Promise((next) => setTimeout(next, FETCH_WAIT_MS))
       return read

@@ -1,9 +1,9 @@
 /**
- * Everything that clients can see of a broker's data, as plain JSON: two images of one data directory must be the same,
- * whichever versions of the broker answered.
+ * Everything that clients can see of a broker's data, as plain JSON. Two images of one data directory must be equal,
+ * whichever broker versions served them.
  *
- * A compacted log may have been cleaned further by the later one: of it the newest value of each key counts. Contents are
- * given by their CRC.
+ * The later broker may have compacted a log further, so only the newest value of each key counts there. Contents are
+ * represented by their CRC.
  */
 import { crc32 } from "node:zlib"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -28,7 +28,7 @@ import { Wire } from "../conformance/oracle/Wire.ts"
 
 const BYTES_MAX = 1 << 24
 const RECORDS_BYTES_MAX = 1 << 26
-/** Sources of values that nobody has set: the program's own, and the start's settings. */
+/** The config sources that are not dynamic: static broker settings and built-in defaults. */
 const UNSET = new Set([4, 5])
 const TOPIC = 2
 const BROKER = 4
@@ -57,7 +57,7 @@ const offsetAt = async (ask: Ask, name: string, partitionIndex: number, timestam
   return { errorCode, timestamp: found, offset }
 }
 
-/** Whole batches of a partition, as they come. */
+/** Returns the whole batches of a partition, as fetched. */
 const batchesOf = async (ask: Ask, topic: string, partition: number, start: number, end: number) => {
   const batches: Array<Uint8Array> = []
   for (let offset = start; offset < end; ) {
@@ -137,16 +137,16 @@ const groupImage = async (ask: Ask, groupId: string, type: string) => {
   return { type, offsets: sorted(committed), described }
 }
 
-/** Completes when all groups are loaded: until then the list is refused. */
+/** Lists the groups, and retries while the coordinator is loading them. */
 const listedGroups = async (ask: Ask) => {
   while (true) {
     const { errorCode, groups } = await ask(ListGroupsApi, 5, {})
     if (errorCode === ErrorCode.NONE) return groups
-    if (errorCode !== ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) throw new Error(`the list of groups: error ${errorCode}`)
+    if (errorCode !== ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) throw new Error(`ListGroups: error ${errorCode}`)
   }
 }
 
-/** `times`: topics whose first partition is also asked where each of these times is. */
+/** Returns the image. `times` lists, per topic, timestamps to look up in its first partition. */
 export const imageOf = async (
   port: number,
   times: Readonly<Record<string, ReadonlyArray<number>>>

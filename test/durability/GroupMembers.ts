@@ -1,18 +1,17 @@
 /**
- * Members of consumer groups as users write them, by two unmodified clients, that live through the death of their broker.
+ * Consumer group members on two unmodified clients, written as a user would, that survive a crash of their broker.
  *
- * A member commits what it consumes, batch by batch or every few milliseconds, through its owner, who so learns what was
- * acknowledged.
- * kafkajs goes on by itself when the broker comes back, mostly; the other client ends its stream. Then the member makes a new one.
- * Each keeps its last lines of log, to be shown when something hangs.
+ * A member commits per batch or every few milliseconds, through its owner, which records the acknowledgments. kafkajs
+ * usually recovers by itself when the broker restarts. The other client ends its stream, and the member then creates a
+ * new one. Each member keeps its last log lines, which are shown if the test hangs.
  */
 import { Consumer } from "@platformatic/kafka"
 import { Kafka, logLevel } from "kafkajs"
 import { kafkaJsSpinGuard } from "../support/KafkaJsSpin.ts"
 
 /**
- * Whoever is gone without a word is missed after this time: so is a client that asks for a new member id after its broker's
- * death, as both of these do, and its group is whole again no sooner than the session of its old id ends.
+ * The session timeout. Both clients request a new member id after a broker crash, so their group is complete again only
+ * after the session of the old id has expired.
  */
 const SESSION_MS = 1_000
 const REBALANCE_MS = 4_000
@@ -30,7 +29,7 @@ const GROUP_EVENTS = [
 ] as const
 
 export interface MemberEvents {
-  /** Runs `commit`, which succeeds when the broker has acknowledged it. */
+  /** Runs `commit`, which resolves when the broker has acknowledged it. */
   readonly committing: (
     groupId: string,
     partition: number,
@@ -41,7 +40,7 @@ export interface MemberEvents {
 
 export interface MemberParts {
   readonly name: string
-  /** Several with commas. */
+  /** One or more addresses, separated by commas. */
   readonly bootstrap: string
   readonly groupId: string
   readonly topic: string
@@ -52,11 +51,13 @@ export interface GroupMember {
   readonly name: string
   readonly groupId: string
   readonly log: ReadonlyArray<string>
-  /** Leaves the group; completes when the client says that it is gone. */
+  /** Leaves the group. Resolves when the client has disconnected. */
   readonly stop: () => Promise<void>
 }
 
-/** What is said of each connection and each successful answer would push out the line that says why a client gave up. */
+/**
+ * Log lines about connections and successful responses. They would push out the line that shows why a client gave up.
+ */
 const NOISE = /^Connection (Disc|disc|Conn|Request |Response (Fetch|Heartbeat|OffsetCommit|Metadata)\b(?!.*"error"))/
 
 class Log {
@@ -78,13 +79,13 @@ export const kafkaJsMember = (parts: MemberParts): GroupMember => {
     const consumer = kafkaJsConsumer(parts, log)
     const crashed = new Promise<void>((resolve) => {
       consumer.on(consumer.events.CRASH, ({ payload }) => {
-        log.note(`crash ${payload.error.message}, ${payload.restart ? "goes on" : "is over"}`)
-        // A commit of a generation that is over ends this client for good, whatever `retry` says: its user starts it again.
+        log.note(`crash ${payload.error.message}, ${payload.restart ? "restarting" : "not restarting"}`)
+        // A commit in an old generation stops kafkajs permanently, regardless of `retry`, so the user must restart it.
         if (!payload.restart) resolve()
       })
     })
     try {
-      // A consumer that is told to disconnect before it has run would start afterwards.
+      // A consumer that is disconnected before it has run would start afterward.
       await startKafkaJs(consumer, parts)
       await Promise.race([crashed, stopping.promise])
     } catch (failure) {
@@ -145,7 +146,7 @@ const startKafkaJs = async (
   consumer: ReturnType<typeof kafkaJsConsumer>,
   { groupId, topic, events }: MemberParts
 ): Promise<void> => {
-  // The client's own kind of integer, whatever its types say.
+  // The event's offsets are kafkajs's own integer type, despite its type declarations.
   const acknowledged = new Map<number, number>()
   consumer.on(consumer.events.COMMIT_OFFSETS, ({ payload }) => {
     for (const one of payload.topics.flatMap(({ partitions }) => partitions))
@@ -160,8 +161,8 @@ const startKafkaJs = async (
       const offset = Number(batch.lastOffset()) + 1
       await events.committing(groupId, partition, offset, async () => {
         await consumer.commitOffsets([{ topic, partition, offset: String(offset) }])
-        // A consumer that stops meanwhile gives its commit up without a word.
-        if (acknowledged.get(partition) !== offset) throw new Error(`Nobody acknowledged the commit of ${offset}`)
+        // A consumer that is stopping drops its commit silently.
+        if (acknowledged.get(partition) !== offset) throw new Error(`The commit of ${offset} was not acknowledged`)
       })
       await heartbeat()
     }
@@ -188,10 +189,10 @@ export const platformaticMember = (parts: MemberParts): GroupMember => {
       const closed = new Promise<void>((resolve) => stream.once("close", resolve))
       const consuming = consumeAll(parts, consumer, stream)
       consuming.catch((failure: unknown) => log.note(`consuming failed: ${brief([failure])}`))
-      // One that cannot join again says so by an event, and its stream stays silent.
+      // A consumer that cannot rejoin reports that only with an event, and its stream stays silent.
       const outside = new Promise<void>((resolve) => consumer.once("error", () => resolve()))
-      // A stream that dies while a commit of it is under way leaves that commit without an outcome.
-      // Destroyed before its consumer is closed: it would ask that for the leaders of topics that it has let go.
+      // A stream that fails during a commit never settles that commit. Destroy the stream before closing the consumer,
+      // or the stream would ask the consumer for the leaders of topics that it has released.
       await Promise.race([consuming, closed, outside]).finally(() => stream.destroy())
     } catch (failure) {
       log.note(
@@ -228,7 +229,8 @@ const consumeAll = async ({ groupId, events }: MemberParts, consumer: Consumer, 
   const committedAt = new Map<number, number>()
   for await (const message of stream) {
     const { partition } = message
-    // The client keeps what it had fetched when its partitions are given to somebody else, and would commit it after that one.
+    // The client keeps fetched records after their partitions are reassigned, and would commit them after the new
+    // owner's commits.
     const { generationId } = message.metadata.consumer as { readonly generationId: number }
     if (generationId !== consumer.generationId) continue
     // A commit for each record would let one partition's backlog hold up the others for seconds.
@@ -255,7 +257,7 @@ const platformaticConsumer = ({ name, bootstrap, groupId }: MemberParts, log: Lo
   })
   for (const event of GROUP_EVENTS)
     consumer.on(event, (...args: ReadonlyArray<unknown>) => log.note(`${event} ${brief(args)}`))
-  // What goes wrong while it closes is told by an event only.
+  // Errors during close are reported only with an event.
   consumer.on("error", (failure: Error) => log.note(`error ${failure.message}`))
   consumer.on("consumer:heartbeat:error", (...args: ReadonlyArray<unknown>) =>
     log.note(`heartbeat error ${brief(args)}`)

@@ -1,9 +1,9 @@
 /**
- * A compacted partition as it must be, whatever was cleaned, crashed and read: every record that was sent, by offset.
+ * A model of a compacted partition: every record that was sent, by offset.
  *
- * What a log may lack is a matter of rules, so `verify` takes a log's batches and says which rule they break: a record that
- * was never sent, or moved, or changed; a gap between batches; a key whose newest value is missing; a tombstone that went too
- * early; a record that compaction had no right to touch. It knows nothing of files.
+ * Rules define which records a log may lack, so `verify` checks a log's batches and reports the broken rule: a record
+ * that was never sent, moved or changed; a gap between batches; a key whose newest value is missing; a tombstone that
+ * was removed too early; a record that compaction was not allowed to touch. The model knows nothing about files.
  */
 
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -22,7 +22,7 @@ export const PRODUCERS = [7, 8] as const
 
 interface Sent {
   readonly key: string
-  /** null: a tombstone. */
+  /** null for a tombstone. */
   readonly value: string | null
   readonly timestamp: number
 }
@@ -47,12 +47,12 @@ export class KeyedLog {
   /** By offset. */
   records: Array<Sent> = []
   batches: Array<SentBatch> = []
-  /** Everything below was acknowledged or shown. */
+  /** Every offset below this was acknowledged, or was read after a start. */
   acknowledged = 0
   readonly deleteRetentionMs: number
   readonly minLagMs: number
   #salt = 0
-  /** Noticed in a callback of the node, told by `hold`. */
+  /** A violation found in a node callback. `hold` throws it. */
   #broken: Broken | undefined
 
   constructor(deleteRetentionMs: number, minLagMs: number) {
@@ -69,7 +69,7 @@ export class KeyedLog {
     return last === undefined ? 0 : RecordBatch.lastSequence(last.bytes, 0) + 1
   }
 
-  /** Sends a batch of a few records; notes what was acknowledged. */
+  /** Sends a batch of a few records and tracks its acknowledgment. */
   append(partition: Partition, random: Prng, nowMillis: number, isAlive: () => boolean): Effect.Effect<void> {
     return Effect.suspend(() => {
       const batch = this.#make(random, nowMillis)
@@ -109,7 +109,7 @@ export class KeyedLog {
     return batch
   }
 
-  /** A start has shown a log that ends at `end`: what was sent beyond it is gone for good. */
+  /** Truncates the model to the log end that a start has recovered. Records beyond `end` are permanently lost. */
   cutTo(end: number): void {
     ensure(end >= this.acknowledged, () => `the log ends at ${end}, and ${this.acknowledged} was acknowledged`)
     ensure(end <= this.end, () => `the log ends at ${end}, and only ${this.end} was sent`)
@@ -119,8 +119,9 @@ export class KeyedLog {
   }
 
   /**
-   * Holds the batches of [start, end) against everything sent. `untouchedFrom`: compaction was never allowed there. Where a
-   * file was swapped between two of a reader's requests (`isUnderSwap`) the next batch may begin before the last one ended.
+   * Checks the batches of [start, end) against the records sent. Compaction was never allowed at or above
+   * `untouchedFrom`. If a file was swapped between two requests of a reader (`isUnderSwap`), a batch may overlap the
+   * previous batch.
    */
   verify(bytes: Uint8Array, { start, end, nowMillis, untouchedFrom, isUnderSwap = false }: ReadFacts): void {
     const found = new Map<number, ReadRecord>()
@@ -137,7 +138,7 @@ export class KeyedLog {
       for (const record of records!) this.#take(found, record)
       const times = records!.map(({ timestamp }) => timestamp)
       const largest = times.length === 0 ? -1 : Math.max(...times)
-      ensure(RecordBatch.maxTimestamp(batch, 0) === largest, () => `the batch at ${base} has a wrong largest time`)
+      ensure(RecordBatch.maxTimestamp(batch, 0) === largest, () => `the batch at ${base} has a wrong max timestamp`)
     }
     ensure(next === end, () => `the batches end at ${next} of ${end}`)
     this.#verifyMissing(found, start, end, nowMillis, untouchedFrom)
@@ -165,16 +166,19 @@ export class KeyedLog {
     for (let offset = start; offset < end; offset++) {
       if (found.has(offset)) continue
       const { key, value, timestamp } = this.records[offset]!
-      const about = () => `the record at ${offset} of ${key} is gone, of [${start}, ${end})`
-      ensure(offset < untouchedFrom, () => `${about()}, and nothing from ${untouchedFrom} on was in cleaned files`)
-      ensure(nowMillis - timestamp >= this.minLagMs, () => `${about()}, and younger than min.compaction.lag.ms`)
+      const about = () => `the record at ${offset} with key ${key} is missing from [${start}, ${end})`
+      ensure(offset < untouchedFrom, () => `${about()}, but nothing from ${untouchedFrom} on was in cleaned files`)
+      ensure(nowMillis - timestamp >= this.minLagMs, () => `${about()}, but is newer than min.compaction.lag.ms`)
       if (newest.get(key) !== offset) continue
-      ensure(value === null, () => `${about()}, the newest value of its key`)
-      ensure(nowMillis - timestamp >= this.deleteRetentionMs, () => `${about()}, a tombstone before its time`)
+      ensure(value === null, () => `${about()}, but is the newest value of its key`)
+      ensure(
+        nowMillis - timestamp >= this.deleteRetentionMs,
+        () => `${about()}, but is a tombstone that has not expired`
+      )
     }
   }
 
-  /** Offsets of tombstones below `end`. */
+  /** Returns the offsets of the tombstones in `bytes`. */
   tombstonesIn(bytes: Uint8Array): ReadonlyArray<number> {
     const offsets: Array<number> = []
     for (let pos = 0; pos < bytes.length; pos += RecordBatch.sizeInBytes(bytes, pos)) {
@@ -186,7 +190,7 @@ export class KeyedLog {
     return offsets
   }
 
-  /** The last batch of each producer is a duplicate, and its next sequence would be taken. */
+  /** Checks that each producer's last batch counts as a duplicate and that its next sequence would be accepted. */
   verifyProducers(partition: Partition, nowMillis: number): void {
     const { producers } = partition.store
     for (const producerId of PRODUCERS) {

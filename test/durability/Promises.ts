@@ -1,10 +1,10 @@
 /**
- * What a run was promised, and what a start may therefore bring back.
+ * A model of the durability guarantees given in a run, which define what a start may recover.
  *
- * Per partition the batches that were handed over, in order, with the offsets they must get; how far they were acknowledged;
- * how far the log start was moved and how far that was durable. For the metadata log the commands that were applied, and the
- * one that was on its way. `verify` holds a started node against all of it, and then takes what it found for the new truth:
- * what a node shows after a start it must never lose either.
+ * For each partition it holds the submitted batches in order with their expected offsets, the acknowledged offset, the
+ * log start and the durable log start. For the metadata log it holds the applied commands and the pending command.
+ * `verify` checks a started node against the model and then adopts the recovered state, because a node must never lose
+ * data that it has served after a start.
  */
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
@@ -26,7 +26,7 @@ const ensure = (holds: boolean, sentence: () => string): void => {
   if (!holds) throw new Broken(sentence())
 }
 
-/** Idempotent producers of the script. */
+/** The producer ids of the script's idempotent producers. */
 export const PRODUCERS = [7, 8] as const
 const IN_FLIGHT_MAX = 5
 
@@ -35,7 +35,7 @@ interface Batch {
   readonly end: number
   /** As sent. */
   readonly sent: Uint8Array
-  /** As it lies in the log. */
+  /** As stored in the log. */
   readonly stored: Uint8Array
   readonly producerId: number
 }
@@ -50,20 +50,20 @@ export interface Outcome {
   readonly baseOffset: number
 }
 
-/** One partition as it must be. */
+/** The expected state of one partition. */
 export class PromisedLog {
   readonly topic: string
   readonly topicId: string
   readonly partition: number
   batches: Array<Batch> = []
-  /** Everything below was acknowledged or shown. */
+  /** Every offset below this was acknowledged, or was read after a start. */
   acknowledged = 0
-  /** The furthest that the log start was moved, and how far it was moved when the WAL was last flushed. */
+  /** The highest log start so far, and the log start at the last WAL flush. */
   start = 0
   durableStart = 0
   /**
-   * Per producer the oldest batch that its client may still retry. A client has five batches in flight at most: having sent a
-   * sixth, which a crash took, it has heard of the first.
+   * The oldest batch that each producer may still retry. A client has at most five batches in flight, so if it sent a
+   * sixth that a crash lost, the first was already acknowledged.
    */
   readonly retriedFrom = new Map<number, number>()
 
@@ -91,7 +91,7 @@ export class PromisedLog {
     return batch
   }
 
-  /** The next sequence of a producer that has appended everything promised so far. */
+  /** Returns a producer's next sequence, assuming that all its batches so far were appended. */
   nextSequence(producerId: number): number {
     const last = this.lastOf(producerId)
     return last === undefined
@@ -110,7 +110,7 @@ export class PromisedLog {
 
 let salt = 0
 
-/** `records` records, `bytes` in all, no two batches alike. */
+/** Builds a unique batch with `records` records and `bytes` bytes in total. */
 export const makeBatch = (records: number, bytes: number, producerId = -1, sequence = -1): Uint8Array => {
   const value = new Uint8Array(Math.max(4, Math.floor(bytes / records)))
   const inputs = Array.from({ length: records }, () => {
@@ -120,7 +120,7 @@ export const makeBatch = (records: number, bytes: number, producerId = -1, seque
   return buildBatch(inputs, producerId < 0 ? {} : { producerId, producerEpoch: 0, baseSequence: sequence })
 }
 
-/** Hands a batch to a partition. The outcome is noted by `told` within the call that brings it. */
+/** Submits a batch to a partition. `told` is called synchronously with the outcome. */
 export const handOver = (
   partition: Partition,
   batch: Uint8Array,
@@ -152,7 +152,7 @@ export const readAll = Effect.fnUntraced(function* (
     if (read.cold !== undefined) read = yield* partition.store.readCold(read.cold)
     ensure(
       read.bytes > 0,
-      () => `a read of ${partition.topic}-${partition.partition} at ${at} of ${end} brought nothing`
+      () => `a read of ${partition.topic}-${partition.partition} at ${at} of ${end} returned nothing`
     )
     parts.push(...read.slices.map((slice) => slice.slice()))
     for (const lease of read.leases) lease.release()
@@ -164,11 +164,11 @@ export const readAll = Effect.fnUntraced(function* (
 export class Promises {
   /** By topic id and partition. */
   readonly logs = new Map<string, PromisedLog>()
-  /** What was applied, in order: the log has entries of its own between them. */
+  /** The applied commands, in order. The log has its own entries between them. */
   commands: Array<AppliedAt> = []
-  /** Proposed, without a word on it yet, and where it would be. */
+  /** The proposed command that has no result yet, and its expected index. */
   pending: AppliedAt | undefined
-  /** A promise that a running node has broken: noticed in a callback of the node, told by `hold`. */
+  /** A violation by a running node, found in a node callback. `hold` throws it. */
   broken: Broken | undefined
   #clusterId = ""
 
@@ -181,26 +181,30 @@ export class Promises {
     return log
   }
 
-  /** The image after the applied commands and `more`, of a log that ends at `endOffset`. */
+  /** Returns the metadata image after the applied commands and `more`, for a log that ends at `endOffset`. */
   image(endOffset: number, more: ReadonlyArray<AppliedAt> = []): MetadataImage {
     let image = emptyImage(this.#clusterId)
     for (const { index, command } of [...this.commands, ...more]) image = replay(image, command, index).image
-    ensure(image.offset <= endOffset, () => `the metadata came back at ${endOffset}, and ${image.offset} was promised`)
+    ensure(
+      image.offset <= endOffset,
+      () => `the metadata was recovered to ${endOffset}, but ${image.offset} was acknowledged`
+    )
     return image.with({ offset: endOffset })
   }
 
-  /** Appends and notes what was promised. `isAlive` says whether a word still counts. */
+  /** Appends a batch and records its acknowledgment. An outcome counts only while `isAlive` returns true. */
   append(partition: Partition, log: PromisedLog, sent: Uint8Array, isAlive: () => boolean): Effect.Effect<Outcome> {
     const batch = log.add(sent)
     return handOver(partition, sent, ({ errorCode, baseOffset }) => {
       if (!isAlive()) return
       if (errorCode === ErrorCode.NONE) {
         if (baseOffset !== batch.base) {
-          this.broken ??= new Broken(`${log.name} answered offset ${baseOffset} for the batch at ${batch.base}`)
+          this.broken ??= new Broken(`${log.name} returned offset ${baseOffset} for the batch at ${batch.base}`)
         }
         log.acknowledged = Math.max(log.acknowledged, batch.end)
       } else if (errorCode === ErrorCode.KAFKA_STORAGE_ERROR && log.batches.at(-1) === batch && isAlive()) {
-        // Refused before it got an offset, if nothing came behind it; a batch that waited for the disk may still be there.
+        // Drops the last batch if it was rejected before it got an offset. A batch that was waiting for the disk may
+        // still be in the log.
         if (partition.logEndOffset <= batch.base) log.batches.pop()
       }
     })
@@ -220,17 +224,17 @@ export class Promises {
     })
   }
 
-  /** Throws what was noticed where it could not be thrown. */
+  /** Throws a violation that was found in a callback. */
   hold(): void {
     if (this.broken !== undefined) throw this.broken
   }
 
-  /** Everything reserved so far is durable: log starts are. */
+  /** Records a WAL flush, which makes the current log starts durable. */
   flushed(): void {
     for (const log of this.logs.values()) log.durableStart = log.start
   }
 
-  /** Holds a node that has just started, and not yet registered, against everything promised. */
+  /** Checks a node that has just started, and not yet registered, against the model. */
   readonly verify = Effect.fnUntraced({ self: this }, function* (this: Promises, stack: StorageStack) {
     this.#verifyMetadata(stack.recoveredImage)
     const known = new Set<string>()
@@ -244,7 +248,10 @@ export class Promises {
     }
     for (const [key, log] of this.logs) {
       if (known.has(key)) continue
-      ensure(stack.partitions.findById(log.topicId, log.partition) === undefined, () => `${log.name} is back`)
+      ensure(
+        stack.partitions.findById(log.topicId, log.partition) === undefined,
+        () => `the deleted partition ${log.name} has reappeared`
+      )
       this.logs.delete(key)
     }
   })
@@ -260,7 +267,10 @@ export class Promises {
     const withPending = pending !== undefined && isAfter([pending])
     ensure(withPending, () => {
       const names = [...image.topics()].map((topic) => topic.name).join(", ")
-      return `the metadata came back at ${image.offset} (topics ${names}), and ${this.commands.length} commands were acknowledged`
+      return (
+        `the metadata was recovered to ${image.offset} (topics ${names}), but ${this.commands.length} commands ` +
+        "were acknowledged"
+      )
     })
     this.commands.push(pending!)
   }
@@ -271,13 +281,13 @@ export class Promises {
       const { logStartOffset: start, logEndOffset: end, highWatermark, lastStableOffset } = partition
       const at = () => `${log.name}: start ${start}, end ${end}, high watermark ${highWatermark}`
       const wanted = () => `start ${log.durableStart}..${log.start}, acknowledged ${log.acknowledged}, sent ${log.end}`
-      ensure(start >= log.durableStart && start <= log.start, () => `${at()}; wrong log start, promised ${wanted()}`)
-      ensure(end >= log.acknowledged, () => `${at()}; acknowledged records are gone, promised ${wanted()}`)
-      ensure(end <= Math.max(log.end, start), () => `${at()}; more than was ever sent, promised ${wanted()}`)
+      ensure(start >= log.durableStart && start <= log.start, () => `${at()}; wrong log start, expected ${wanted()}`)
+      ensure(end >= log.acknowledged, () => `${at()}; acknowledged records are lost, expected ${wanted()}`)
+      ensure(end <= Math.max(log.end, start), () => `${at()}; more than was ever sent, expected ${wanted()}`)
       ensure(highWatermark === end && lastStableOffset === end, () => `${at()}; wrong high watermark`)
       const bytes = yield* readAll(partition, start, end)
       const same = Buffer.compare(bytes, log.between(start, end)) === 0
-      ensure(same, () => `${at()}; the bytes are not those that were sent, promised ${wanted()}`)
+      ensure(same, () => `${at()}; the bytes differ from the bytes sent, expected ${wanted()}`)
       for (const producerId of PRODUCERS) {
         const inFlight = log.batches.filter((batch) => batch.producerId === producerId).slice(-IN_FLIGHT_MAX)
         const oldest = Math.max(log.retriedFrom.get(producerId) ?? 0, inFlight[0]?.base ?? 0)
@@ -290,13 +300,13 @@ export class Promises {
     }
   )
 
-  /** Retries are answered with the original's offset, and the next sequence would be taken. */
+  /** Checks that retries get the original offset and that the next sequence would be accepted. */
   #verifyProducers(stack: StorageStack, partition: Partition, log: PromisedLog): void {
     const { producers } = partition.store
     const now = stack.stores.context.nowMillis()
     for (const producerId of PRODUCERS) {
       const mine = log.batches.filter((batch) => batch.producerId === producerId)
-      // What retention removed, a start need not know.
+      // A start does not have to recover batches that retention has removed.
       if (mine.length === 0 || mine.at(-1)!.base < log.start) continue
       const from = Math.max(log.start, log.retriedFrom.get(producerId) ?? 0)
       for (const batch of mine.slice(-IN_FLIGHT_MAX).filter((one) => one.base >= from)) {

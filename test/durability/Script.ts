@@ -1,7 +1,8 @@
 /**
- * What a node goes through between two crashes: a seeded sequence of appends (with and without producer ids, many partitions
- * in one commit), retries, reads, log starts moved by hand and by retention, topics made, extended, reconfigured, deleted and
- * made again. Everything is noted in `Promises`; everything that can be checked while the node runs is checked here.
+ * The workload of a node between two crashes: a seeded sequence of appends (with and without producer ids, many
+ * partitions per commit), retries, reads, explicit and retention-driven log start changes, and topics that are created,
+ * extended, reconfigured, deleted and recreated. `Promises` records every step. This module checks all that can be
+ * checked while the node runs.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
@@ -13,7 +14,7 @@ import { NODE_ID, type StorageStack } from "./StorageStack.ts"
 
 const NAMES = ["orders", "payments", "clicks", "audit"] as const
 const SENDERS = [-1, -1, ...PRODUCERS] as const
-/** Small enough that files roll and go. */
+/** Small enough that segments roll and are deleted. */
 const CONFIGS: ReadonlyArray<readonly [string, string]> = [
   ["segment.bytes", "20000"],
   ["retention.bytes", "60000"]
@@ -35,7 +36,7 @@ export const creation = (name: string, topicId: string, partitions: number): Com
   configs: CONFIGS
 })
 
-/** Runs `steps` steps. Succeeds when they are done; what happens after a crash is of no interest. */
+/** Runs `steps` steps. Results after a crash are ignored. */
 export const live = Effect.fnUntraced(function* (life: Life, steps: number) {
   for (let step = 0; step < steps && life.isAlive(); step++) {
     if (life.stack.metadata.image().topicCount === 0) yield* createTopic(life)
@@ -59,7 +60,7 @@ const pickStep = (life: Life): Effect.Effect<unknown, unknown> => {
 
 const hosted = ({ stack, random }: Life) => random.pick([...stack.partitions.all()])
 
-/** Some batches handed over in one turn: they share a commit. */
+/** Submits several batches in one event-loop tick, so they share a commit. */
 const burst = (life: Life) =>
   Effect.suspend(() => {
     const { promises, random } = life
@@ -74,16 +75,16 @@ const burst = (life: Life) =>
     return Effect.forEach(outcomes, (outcome) => outcome, { concurrency: "unbounded" }).pipe(
       Effect.tap((all) => {
         const refused = all.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
-        // A topic may be deleted under its producers.
+        // A topic may be deleted while its producers write.
         if (refused !== undefined && refused.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && life.isAlive()) {
-          return Effect.die(new Broken(`an append to a healthy node was answered with ${refused.errorCode}`))
+          return Effect.die(new Broken(`an append to a healthy node failed with ${refused.errorCode}`))
         }
         return Effect.void
       })
     )
   })
 
-/** A producer that did not hear the answer sends again. */
+/** A producer that missed the response retries its batch. */
 const retry = (life: Life) =>
   Effect.gen(function* () {
     const partition = hosted(life)
@@ -93,7 +94,7 @@ const retry = (life: Life) =>
     const { errorCode, baseOffset } = yield* handOver(partition, last.sent)
     if (!life.isAlive() || partition.closedWith !== ErrorCode.NONE) return
     if (errorCode === ErrorCode.NONE && baseOffset === last.base) return
-    throw new Broken(`a retry of ${log.name} at ${last.base} was answered ${errorCode} at ${baseOffset}`)
+    throw new Broken(`a retry of ${log.name} at ${last.base} got ${errorCode} at ${baseOffset}`)
   })
 
 const read = (life: Life) =>
@@ -124,7 +125,7 @@ const retain = (life: Life) =>
     }
   })
 
-/** Topic ids of this process, so that a topic made again has another one. */
+/** A per-process counter, so that a recreated topic gets a new id. */
 let created = 0
 const newTopicId = () => `T${String(++created).padStart(20, "0")}A`
 

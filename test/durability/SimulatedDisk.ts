@@ -1,16 +1,16 @@
 /**
- * A disk in memory that knows what is in the page cache and what is on the medium, for runs that crash everywhere.
+ * An in-memory disk for crash tests, which tracks the page cache and the medium separately.
  *
- * **Medium.** Bytes reach it at the end of a sync of their file, names at the sync of the very directory that they are in: a
- * directory whose own name was never synced is gone with all it holds. A sync that fails drops what it was to save, and the
- * next one says that all is well, as kernels do.
+ * **Medium.** Bytes reach the medium when a sync of their file completes. Names reach it when their own directory is
+ * synced, so a directory whose name was never synced is lost with all its contents. A failed sync drops the unsynced
+ * data and the next sync succeeds, as in real kernels.
  *
- * **What a crash leaves** is named, not drawn: `lost` nothing unsynced; `some` each unsynced write and change of a name by
- * itself; `torn` each 512-byte sector of each unsynced write by itself; `killed` the page cache (the process died, the
- * kernel lives), with what was unsynced still unsynced.
+ * **Crashes.** The test chooses the kind of loss. `lost` drops everything unsynced. `some` keeps or drops each unsynced
+ * write and name change independently. `torn` does that for each 512-byte sector. `killed` is a process crash: the page
+ * cache survives, and unsynced data stays unsynced.
  *
- * It differs from `packages/server/test/support/DiskFaulty.ts` in directories (they have names that can be lost, and can be
- * renamed) and in truncation (unsynced like a write). Contents of other tests' faults (bit flips) are there, not here.
+ * Unlike `packages/server/test/support/DiskFaulty.ts`, this disk can rename directories and lose their names, and it
+ * treats a truncation as unsynced like a write. Content faults such as bit flips are only in that file.
  */
 import { crc32 } from "node:zlib"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -35,7 +35,7 @@ interface Inode {
 
 type Names = Map<string, Inode | Directory>
 
-/** It is what it holds, whatever it is called: a sync of it saves the names in it, not its own. */
+/** A directory is identified by its contents, not its name. A sync saves the names in it, but not its own name. */
 class Directory {
   readonly now: Names = new Map()
   readonly durable: Names = new Map()
@@ -70,29 +70,32 @@ const apply = (pages: MemoryPages, change: Change): void => {
 
 export class SimulatedDisk {
   readonly service: Disk["Service"]
-  /** Asked before each operation; a code refuses it. `ESHORT` on a write leaves its first half. */
+  /**
+   * Called before each operation. Returning an error code fails the operation. `ESHORT` on a write leaves its first
+   * half written.
+   */
   refuse: (operation: DiskOperation, path: string) => string | undefined = () => undefined
-  /** Asked before a file grows; false refuses that with `ENOSPC`. */
+  /** Called before a file grows. Returning false fails the operation with `ENOSPC`. */
   mayGrow: (bytes: number) => boolean = () => true
-  /** Boundaries passed: changes of bytes and names, syncs begun, syncs ended. */
+  /** The number of boundaries passed: changes of bytes and names, and the starts and ends of syncs. */
   operations = 0
   /** Called at each boundary; may call `crash`. */
   onOperation: (operation: DiskOperation, path: string) => void = () => {}
-  /** Calls `done` when an operation that takes time is over: some turns of the loop from now, or at a moment of a simulated world. */
+  /** Calls `done` when an asynchronous operation completes: after some event-loop ticks, or at a simulated time. */
   later: (operation: DiskOperation, done: () => void) => void = (operation, done) => {
     const end = (turns: number): void => void setImmediate(() => (turns > 0 ? end(turns - 1) : done()))
     end(operation === "datasync" ? this.#random.below(SYNC_TURNS_MAX) : 0)
   }
   /** Sees each write as it reaches the page cache. */
   onWrite: (path: string, position: number, bytes: Uint8Array) => void = () => {}
-  /** The clock of commits. */
+  /** The clock that commits use. */
   nowMicros: () => number = () => this.operations
-  /** Operations by kind, for tests that say what must not happen any more. */
+  /** Operation counts by kind, for tests which assert that an operation no longer happens. */
   readonly counts = new Map<DiskOperation, number>()
 
   readonly #random: Prng
   readonly #root: Directory
-  /** In the order in which they were made. */
+  /** The unsynced name changes, oldest first. */
   #namings: Array<Naming>
   readonly #pending = new Set<PendingSync>()
   #dead = false
@@ -108,14 +111,14 @@ export class SimulatedDisk {
     return !this.#dead
   }
 
-  /** Of all files that have a name. */
+  /** The total size of all files that have a name. */
   get usedBytes(): number {
     const bytesOf = (node: Inode | Directory): number =>
       node instanceof Directory ? [...node.now.values()].reduce((sum, child) => sum + bytesOf(child), 0) : node.now.size
     return bytesOf(this.#root)
   }
 
-  /** The disk as the next start finds it. This one refuses everything from now on. */
+  /** Returns the disk that the next start finds. This instance fails every later operation. */
   crash(loss: Loss, seed: number): SimulatedDisk {
     this.#dead = true
     this.later("close", () => this.#answerTheDead())
@@ -123,7 +126,7 @@ export class SimulatedDisk {
     return new SimulatedDisk(seed, survivors(this.#root, this.#namings, loss, new Prng(seed)))
   }
 
-  /** A copy of the volume as a power cut would leave it. This one goes on. */
+  /** Returns a copy of the volume as a power failure would leave it. This instance keeps working. */
   snapshot(loss: Exclude<Loss, "killed">, seed: number): SimulatedDisk {
     return new SimulatedDisk(seed, survivors(this.#root, this.#namings, loss, new Prng(seed)))
   }
@@ -137,7 +140,7 @@ export class SimulatedDisk {
     return new DiskError({ operation, path, code })
   }
 
-  /** Throws unless the operation may go on. */
+  /** Throws if the operation is to fail. */
   #ask(operation: DiskOperation, path: string): void {
     const code = this.#dead ? "EIO" : this.refuse(operation, path)
     if (code !== undefined) throw this.#error(operation, path, code)
@@ -181,12 +184,12 @@ export class SimulatedDisk {
       inode.unsynced = inode.unsynced.filter((change) => !saves.has(change))
       this.#passed("datasync", path)
       if (!this.#dead) return done(code === undefined ? undefined : this.#error("datasync", path, code))
-      // The medium has it, but nobody lives to hear of it.
+      // The data is on the medium, but the process crashed before it learned that.
       done(this.#error("datasync", path, "EIO"))
     })
   }
 
-  /** It reaches the page cache at some moment before the answer, which comes in a later turn. */
+  /** The write reaches the page cache at some point before its callback, which runs in a later tick. */
   #writeLater(run: () => void, done: (error: DiskError | undefined) => void): void {
     this.later("write", () => {
       try {
@@ -286,7 +289,7 @@ export class SimulatedDisk {
       this.#namings.push({ directory: source, apply: go })
     }
     this.#name("rename", from, target, (names) => {
-      // Where a crash has taken the earlier name, the later one has never been.
+      // If a crash has lost the old name, the new name never existed.
       if (source === target && names.get(lastOf(from)) !== node) return
       if (source === target) go(names)
       names.set(lastOf(to), node)
@@ -363,9 +366,9 @@ export class SimulatedDisk {
   }
 }
 
-/** What is left of names and bytes when the kernel dies. */
+/** Returns the names and bytes that survive a kernel crash. */
 function survivors(root: Directory, namings: ReadonlyArray<Naming>, loss: Loss, random: Prng): Directory {
-  // Journaling file systems keep a prefix of the changes; nothing obliges others to.
+  // Journaling file systems keep a prefix of the changes, but others may keep any subset.
   const prefix = random.chance(0.5) ? random.below(namings.length + 1) : -1
   const share = random.pick([0, 0.5, 1])
   const kept = namings.filter((_, i) => loss !== "lost" && (prefix < 0 ? random.chance(share) : i < prefix))

@@ -1,7 +1,7 @@
 /**
- * A node without its network, on a disk that the test brings: the layers of `Standalone.ts` from the disk up to the
- * partitions, wired in the same order and connected the same way, with a WAL small enough that a few hundred appends seal,
- * settle, carry and recycle its segments.
+ * A node without networking, on a disk that the test provides. It has the layers of `Standalone.ts` from the disk up to
+ * the partitions, wired the same way. Its WAL is small enough that a few hundred appends seal, flush, relocate and
+ * recycle segments.
  */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -25,7 +25,7 @@ import { Context, Effect, Exit, Layer, Scope } from "effect"
 export const DATA = "/data"
 export const NODE_ID = 1
 
-/** 36 keys at a time: fewer than a crash test's log has, so that larger dirty parts take several passes. */
+/** Holds 36 keys, fewer than a crash test's log has, so that a large dirty section takes several passes. */
 const CLEANER_LIMITS = { dedupeBufferBytes: 480, ioBytesPerSecondMax: Number.POSITIVE_INFINITY }
 
 export interface StorageStack {
@@ -38,11 +38,11 @@ export interface StorageStack {
   readonly cleaner: LogCleaner.LogCleaner["Service"]
   readonly partitions: Partitions.Partitions["Service"]
   readonly proposer: BatchProposer.BatchProposer["Service"]
-  /** As the log gave it back, before this start registered. */
+  /** The metadata image as recovered from the log, before this start registered. */
   readonly recoveredImage: MetadataImage
   /** To be proposed once all partitions are open, as `Standalone` does. */
   readonly registration: Command
-  /** What `Standalone` does when it has registered: sweeps, and lets the settler begin. */
+  /** Does what `Standalone` does after it registers: sweeps, and starts the flusher. */
   readonly begin: () => void
   readonly close: Effect.Effect<void>
 }
@@ -61,9 +61,11 @@ const Connections = Layer.effectDiscard(
 )
 
 export interface StackOptions {
-  /** Data settled longer ago is read through the thread pool, where a crash or a swap can meet the reader. */
+  /** Data flushed earlier than this is read through the thread pool, where a crash or a swap can race with the read. */
   readonly warmBytes?: number
-  /** Larger batches are written to their files at once. Default 1000 bytes: many of a script are. */
+  /**
+   * Larger batches are written directly to their files. Default: 1,000 bytes, which many batches of a script exceed.
+   */
   readonly placedBytesMin?: number
 }
 
@@ -92,7 +94,7 @@ const layerOn = (disk: Disk["Service"], options: StackOptions) => {
       )
     )
   )
-  // Rounds are called by the tests: the pause outlives them.
+  // The tests run cleaner rounds explicitly, so the backoff is longer than any test.
   const settings = () => ({ enabled: true, backoffMs: 3_600_000, ...CLEANER_LIMITS })
   const Logs = LogCleaner.layer({ compress, settings }).pipe(
     Layer.provideMerge(Layer.mergeAll(Settler.layer, Retention.layer({ checkIntervalMs: 3_600_000 }))),
@@ -107,7 +109,7 @@ const layerOn = (disk: Disk["Service"], options: StackOptions) => {
   )
 }
 
-/** Fails with what stopped the start. Nothing is registered and nothing settled before `begin`. */
+/** Starts the stack, or fails with the start error. Nothing is registered or flushed before `begin`. */
 export const startStack = (disk: Disk["Service"], options: StackOptions = {}): Effect.Effect<StorageStack, unknown> =>
   Effect.gen(function* () {
     const scope = yield* Scope.make()

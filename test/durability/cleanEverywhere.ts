@@ -1,11 +1,13 @@
 /**
- * A crash at every boundary of the disk in a run that compacts: between any two writes, syncs and renames of a swap too.
+ * Crashes a compacting node at every disk boundary, including between the writes, syncs and renames of a swap.
  *
- * As `crashEverywhere.ts`, with one compacted partition and a model of what a cleaned log may lack: the disk that a crash left
- * is started, read whole, cleaned again, and crashed again at a random boundary; the third life ends cleanly and the fourth
- * begins from its checkpoint. At the end, when tombstones have had their time, none is left.
+ * This works like `crashEverywhere.ts`, with one compacted partition and a model of the records that a cleaned log may
+ * lack. The node restarts on the crashed disk, reads the whole log, cleans it again, and crashes at a random boundary.
+ * The third run stops cleanly, and the fourth starts from its checkpoint. At the end, all expired tombstones must be
+ * gone.
  *
- *   node test/durability/cleanEverywhere.ts [--all] [--seed N] [--points N] [--from K] [--to K] [--loss lost|some|torn|killed]
+ *   node test/durability/cleanEverywhere.ts [--all] [--seed N] [--points N] [--from K] [--to K] [--loss
+ *   lost|some|torn|killed]
  */
 import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -28,7 +30,7 @@ import { type StorageStack, startStack } from "./StorageStack.ts"
 
 const STEPS = 90
 const STEPS_LATER = 30
-/** About one batch in three is as large. */
+/** About one batch in three is this large. */
 const PLACED_BYTES_MIN = 600
 const HANG = "20 seconds"
 
@@ -48,7 +50,7 @@ interface LifeOptions {
   readonly steps: number
   readonly crashAt?: { readonly boundary: number; readonly loss: Loss; readonly seed: number }
   readonly coverage?: CleaningCoverage
-  /** When all is done: tombstones have had their time, and all of them go. */
+  /** Whether this is the last run, which ends by expiring all tombstones. */
   readonly isLast?: boolean
 }
 
@@ -85,18 +87,18 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
   const exit = yield* Effect.exit(
     Effect.timeoutOrElse(whole, {
       duration: HANG,
-      orElse: () => Effect.die(new Broken(`nothing moves any more (boundary ${disk.operations})`))
+      orElse: () => Effect.die(new Broken(`no progress (boundary ${disk.operations})`))
     })
   )
   const isBroken = Exit.isFailure(exit) && Cause.squash(exit.cause) instanceof Broken
   if (Exit.isFailure(exit) && (left === undefined || isBroken)) {
-    return yield* Effect.die(new Broken(`life ${options.number}: ${sentenceOf(exit.cause)}`))
+    return yield* Effect.die(new Broken(`run ${options.number}: ${sentenceOf(exit.cause)}`))
   }
   log.hold()
   return left
 })
 
-/** What the start shows is the truth from now on. */
+/** Verifies the recovered log, which the model then adopts. */
 const begin = Effect.fnUntraced(function* (life: CleaningLife) {
   const { stack, log } = life
   const partition = stack.partitions.findById(TOPIC_ID, 0)
@@ -113,7 +115,7 @@ const begin = Effect.fnUntraced(function* (life: CleaningLife) {
   stack.begin()
 })
 
-/** Passes until there is nothing to do. */
+/** Runs cleaner passes until there is nothing to clean. */
 export const cleanAll = (stack: StorageStack): Effect.Effect<void, unknown> =>
   Effect.gen(function* () {
     for (let i = 0; (yield* stack.cleaner.round) > 0; i++) if (i > 50) throw new Broken("cleaning never ends")
@@ -124,15 +126,16 @@ const endOfTombstones = Effect.fnUntraced(function* (life: CleaningLife) {
   const { store } = partitionOf(stack)
   yield* stack.settler.settleNow(store)
   yield* cleanAll(stack)
-  // What goes makes the rest dirty enough for a pass, which is the first for its tombstones: they go a round later.
+  // Removing tombstones can make the rest dirty enough for its first pass, and its tombstones then expire a round
+  // later.
   for (let round = 0; round < 3; round++) {
     time.shiftMs += DELETE_RETENTION_MS + 1
     yield* cleanAll(stack)
   }
   const bytes = yield* verifyWhole(life)
-  // What is not dirty enough for a pass may hold some that no pass has seen.
+  // A section that is not dirty enough for a pass may still hold tombstones that no pass has seen.
   const left = log.tombstonesIn(bytes).filter((offset) => offset < store.cleanedOffset)
-  if (left.length > 0) throw new Broken(`the tombstones at ${left.join(", ")} stay for ever`)
+  if (left.length > 0) throw new Broken(`the tombstones at ${left.join(", ")} are never removed`)
 })
 
 const sentenceOf = (cause: Cause.Cause<unknown>): string => {
@@ -164,7 +167,7 @@ const crashedAt = (seed: number, boundary: number, loss: Loss) => {
     const again = yield* oneLife({ ...shared, number: 2, disk, random, crashAt })
     disk = again ?? disk.crash("lost", random.uint32())
     yield* oneLife({ ...shared, number: 3, disk, random })
-    // A clean stop leaves nothing to lose.
+    // After a clean shutdown, there is no unsynced data to lose.
     disk = disk.crash("lost", random.uint32())
     yield* oneLife({ ...shared, number: 4, disk, random, steps: 5, isLast: true })
   }).pipe(
@@ -184,7 +187,10 @@ export const measureCleaning = async (seed: number) => {
   return { boundaries: disk.operations, coverage }
 }
 
-/** `points` boundaries spread over the run, each with every kind of loss in turn; or all of all. */
+/**
+ * Crashes at `points` boundaries spread over the run, rotating through the kinds of loss. "all" tests every boundary
+ * with every kind.
+ */
 export const sweepCleaning = async (options: {
   readonly seed: number
   readonly points: number | "all"

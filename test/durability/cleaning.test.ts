@@ -1,6 +1,6 @@
 /**
- * The rules of compaction on a node without its network: when a pass is due, what it leaves, and what happens when the disk is
- * full or damaged, or somebody reads. That a crash anywhere is harmless is `cleanEverywhere.test.ts`.
+ * The rules of compaction, on a node without networking: when a pass is due, what it keeps, and how it handles a full
+ * disk, a damaged file and concurrent reads. `cleanEverywhere.test.ts` covers crashes.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
@@ -32,7 +32,7 @@ interface World extends CleaningLife {
 
 const FOLDER = `/data/topics/kv-0.${TOPIC_ID}`
 
-/** A node with one topic of these configs; everything that it reports as an error is collected. */
+/** Runs `body` on a node with one topic that has these configs, and collects the logged errors. */
 const onNode = (
   configs: Readonly<Record<string, string>>,
   body: (world: World, errors: ReadonlyArray<string>) => Effect.Effect<void, unknown>,
@@ -63,7 +63,7 @@ const append = (world: World, batches: number) =>
     world.log.append(partitionOf(world.stack), world.random, world.stack.stores.context.nowMillis(), () => true)
   )
 
-/** Moves everything into files. */
+/** Flushes all records to segment files. */
 const settle = ({ stack }: World) => stack.settler.settleNow(partitionOf(stack).store)
 
 const record = (key: string | null, value: string | null, timestamp: number): RecordInput => ({
@@ -75,7 +75,7 @@ const record = (key: string | null, value: string | null, timestamp: number): Re
 const send = (world: World, ...records: ReadonlyArray<RecordInput>) =>
   Effect.map(handOver(partitionOf(world.stack), buildBatch(records)), ({ errorCode }) => expect(errorCode).toBe(0))
 
-/** Offset, key and value of every record that can be read. */
+/** Returns the offset, key and value of every readable record. */
 const shown = (world: World) =>
   Effect.gen(function* () {
     const partition = partitionOf(world.stack)
@@ -92,17 +92,17 @@ const shown = (world: World) =>
 
 const filesOf = ({ stack }: World) => partitionOf(stack).store.segments.files
 
-/** What is in the partition's directory other than segments, their indexes, epochs and producers. */
+/** Lists the files in the partition's directory other than segments, indexes, epochs and producer snapshots. */
 const namesBeside = ({ disk }: World) =>
   disk.service
     .list(FOLDER)
     .filter((name) => !/^(\d{20}\.(log|index|timeindex)|leader-epoch-checkpoint|producers\.\d)$/.test(name))
 
-/** The remover works in the background. */
+/** Waits for a condition, because files are removed in the background. */
 const until = (holds: () => boolean) =>
   Effect.whileLoop({ while: () => !holds(), body: () => Effect.yieldNow, step: () => {} })
 
-it("keeps the newest value of each key, where it was, and puts small files together", () =>
+it("keeps the newest value of each key at its offset, and merges small files", () =>
   onNode({}, (world) =>
     Effect.gen(function* () {
       for (let i = 0; i < 5; i++) {
@@ -120,7 +120,7 @@ it("keeps the newest value of each key, where it was, and puts small files toget
     })
   ))
 
-it("leaves records alone that are younger than min.compaction.lag.ms", () =>
+it("skips records that are newer than min.compaction.lag.ms", () =>
   onNode(
     { "min.compaction.lag.ms": "50000" },
     (world) =>
@@ -138,7 +138,7 @@ it("leaves records alone that are younger than min.compaction.lag.ms", () =>
     50_000
   ))
 
-it("is forced by max.compaction.lag.ms, out of the WAL too, whatever the dirty ratio; the active segment stays", () =>
+it("max.compaction.lag.ms forces a pass at any dirty ratio, also for records in the WAL, but spares the active segment", () =>
   onNode({ "min.cleanable.dirty.ratio": "1", "max.compaction.lag.ms": "100000" }, (world) =>
     Effect.gen(function* () {
       const { store } = partitionOf(world.stack)
@@ -150,7 +150,7 @@ it("is forced by max.compaction.lag.ms, out of the WAL too, whatever the dirty r
       expect(filesOf(world).length).toBe(0)
       world.time.shiftMs += 2_000
       yield* cleanAll(world.stack)
-      // Nothing has come that could have begun a new segment.
+      // No append has arrived that could have rolled the segment.
       expect(filesOf(world).length).toBe(0)
       const begun = world.log.end
       yield* append(world, 1)
@@ -163,7 +163,7 @@ it("is forced by max.compaction.lag.ms, out of the WAL too, whatever the dirty r
     })
   ))
 
-it("never touches the last segment, whichever tombstone it ends in, nor does a later life of the node", () =>
+it("never cleans the active segment, even if it ends in a tombstone or the node restarts", () =>
   onNode({ "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "100" }, (world) =>
     Effect.gen(function* () {
       const now = world.stack.stores.context.nowMillis()
@@ -183,7 +183,7 @@ it("never touches the last segment, whichever tombstone it ends in, nor does a l
         const stack = yield* startStack(disk.service, { warmBytes: 0 })
         const again = { ...world, disk, stack }
         stack.begin()
-        // All of it in files, as after a long time among busier partitions.
+        // Flushes everything to files, as would happen over time next to busier partitions.
         yield* stack.settler.settleNow(partitionOf(stack).store, 12)
         world.time.shiftMs += 10 * DELETE_RETENTION_MS
         yield* cleanAll(stack)
@@ -193,7 +193,7 @@ it("never touches the last segment, whichever tombstone it ends in, nor does a l
     })
   ))
 
-it("finds what is complete in the WAL of a quiet topic, and leaves it there while no pass is due", () =>
+it("finds closed segments in the WAL for a quiet topic, and leaves them there until a pass is due", () =>
   onNode({ "segment.ms": "100", "min.cleanable.dirty.ratio": "0.5" }, (world) =>
     Effect.gen(function* () {
       const now = world.stack.stores.context.nowMillis()
@@ -217,13 +217,13 @@ it("finds what is complete in the WAL of a quiet topic, and leaves it there whil
     })
   ))
 
-it("takes a tombstone delete.retention.ms after it was first cleaned, and not before, with nothing else to do", () =>
+it("removes a tombstone delete.retention.ms after its first cleaning, not earlier, even on an idle log", () =>
   onNode({}, (world) =>
     Effect.gen(function* () {
       const now = world.stack.stores.context.nowMillis()
       yield* send(world, record("a", "1", now), record("b", "1", now), record("a", null, now))
       yield* settle(world)
-      // Written long before its first cleaning: the time counts from there.
+      // The tombstone is written long before its first cleaning, but its retention starts at that cleaning.
       world.time.shiftMs += 10 * DELETE_RETENTION_MS
       yield* cleanAll(world.stack)
       const left = [
@@ -238,12 +238,12 @@ it("takes a tombstone delete.retention.ms after it was first cleaned, and not be
       yield* cleanAll(world.stack)
       expect(yield* shown(world)).toEqual([[1, "b", "1"]])
       expect(partitionOf(world.stack).highWatermark).toBe(3)
-      // And nothing more comes of it.
+      // No further pass is pending.
       expect(world.stack.stores.context.uncleaned.size).toBe(0)
     })
   ))
 
-it("makes several passes when the keys do not fit into the memory for them", () =>
+it("runs several passes if the keys do not fit into the dedupe buffer", () =>
   onNode({}, (world) =>
     Effect.gen(function* () {
       const now = world.stack.stores.context.nowMillis()
@@ -256,13 +256,13 @@ it("makes several passes when the keys do not fit into the memory for them", () 
       yield* cleanAll(world.stack)
       expect(world.stack.cleaner.stats.passes).toBeGreaterThan(3)
       const found = yield* shown(world)
-      // A pass compares with the keys of its own part of the log only: all newest values are there, and nothing else moved.
+      // A pass compares only the keys of its own section. All newest values must be present at their offsets.
       for (let i = 0; i < 600; i++) expect(found).toContainEqual([600 + i, `key-${i}`, "v1"])
       expect(partitionOf(world.stack).store.cleanedOffset).toBe(1_200)
     })
   ))
 
-it("reports a batch whose keys do not fit into the memory at all, and does not try for ever", () =>
+it("reports a batch whose keys do not fit into the dedupe buffer, and does not retry forever", () =>
   onNode({}, (world, errors) =>
     Effect.gen(function* () {
       yield* send(world, ...Array.from({ length: 50 }, (_, i) => record(`key-${i}`, "1", 1)))
@@ -273,7 +273,7 @@ it("reports a batch whose keys do not fit into the memory at all, and does not t
     })
   ))
 
-it("gives up the pass and nothing else when the disk is full, and makes it later", () =>
+it("abandons only the pass if the disk is full, and repeats it later", () =>
   onNode({}, (world, errors) =>
     Effect.gen(function* () {
       yield* append(world, 40)
@@ -295,7 +295,7 @@ it("gives up the pass and nothing else when the disk is full, and makes it later
     })
   ))
 
-it("serves from the cleaned file while its names cannot be changed, and finishes them later", () =>
+it("serves from the cleaned file while renames fail, and finishes them later", () =>
   onNode({}, (world) =>
     Effect.gen(function* () {
       yield* append(world, 40)
@@ -319,7 +319,7 @@ const secondTopic: Command = {
   topicId: `${TOPIC_ID.slice(0, 21)}B`
 }
 
-it("reports a damaged file, leaves its partition alone, and cleans the others", () =>
+it("reports a damaged file, skips its partition, and cleans the others", () =>
   onNode({}, (world, errors) =>
     Effect.gen(function* () {
       const { stack } = world
@@ -342,7 +342,7 @@ it("reports a damaged file, leaves its partition alone, and cleans the others", 
     })
   ))
 
-it("drops records without a key when a topic becomes a compacted one", () =>
+it("drops records without a key when a topic becomes compacted", () =>
   onNode({ "cleanup.policy": "delete" }, (world) =>
     Effect.gen(function* () {
       yield* send(world, record(null, "1", 1), record("a", "1", 1), record("a", "2", 1), record(null, "2", 1))
@@ -359,7 +359,7 @@ it("drops records without a key when a topic becomes a compacted one", () =>
     })
   ))
 
-it("keeps what producers need, in the files themselves", () =>
+it("keeps producer state in the cleaned files", () =>
   onNode({}, (world) =>
     Effect.gen(function* () {
       const numbered = { producerId: 5, producerEpoch: 2, baseSequence: 30 }
@@ -384,7 +384,7 @@ it("keeps what producers need, in the files themselves", () =>
     })
   ))
 
-it("answers a reader with records behind batches that have none, however small its limit", () =>
+it("returns the records after empty batches, however small the read limit", () =>
   onNode({}, (world) =>
     Effect.gen(function* () {
       for (let i = 0; i < 20; i++) yield* send(world, record("a", `${i}`, 1))
@@ -393,14 +393,14 @@ it("answers a reader with records behind batches that have none, however small i
       yield* cleanAll(world.stack)
       const { store } = partitionOf(world.stack)
       const read = yield* store.readCold(store.read(0, 21, 70, true).cold!)
-      // The filler for 19 records that are gone, and the next batch, which is larger than the limit.
+      // The read returns the filler for 19 removed records and the next batch, which is larger than the limit.
       expect(read.nextOffset).toBe(20)
       expect(read.hasRecords).toBe(true)
       for (const lease of read.leases) lease.release()
     })
   ))
 
-it("compacts and removes where the policy names both", () =>
+it("compacts and deletes if cleanup.policy has both", () =>
   onNode({ "cleanup.policy": "compact,delete", "retention.ms": "100000" }, (world) =>
     Effect.gen(function* () {
       yield* append(world, 30)
@@ -415,7 +415,7 @@ it("compacts and removes where the policy names both", () =>
     })
   ))
 
-it("knows after a crash what producers wrote whose records were deleted, from files and from the WAL", () =>
+it("recovers the state of producers whose records were deleted, from files and from the WAL", () =>
   onNode({ "cleanup.policy": "delete" }, (world) =>
     Effect.gen(function* () {
       const numbered = (baseSequence: number, producerId: number) =>
@@ -436,7 +436,7 @@ it("knows after a crash what producers wrote whose records were deleted, from fi
     })
   ))
 
-it("lets a reader of removed records end what it has begun, and tells the next one", () =>
+it("lets a read of removed records finish, and returns nothing to the next read", () =>
   onNode({ "cleanup.policy": "delete" }, (world) =>
     Effect.gen(function* () {
       yield* append(world, 40)

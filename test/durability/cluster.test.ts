@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest"
 import { clusterRounds } from "./clusterRounds.ts"
 
-describe("three nodes, one of which dies or sleeps", () => {
-  it("lose, double, reorder and move nothing that was acknowledged, go on, and hold the same in the end", async () => {
+describe("three nodes, one of which crashes, pauses or is isolated", () => {
+  it("never lose, duplicate, reorder or move an acknowledged record, stay available, and end up identical", async () => {
     const report = await clusterRounds({
       seed: 20_261_218,
       rounds: 4,

@@ -1,9 +1,10 @@
 /**
- * How long partitions are silent when a node dies, stops in order or falls asleep: `npm run bench:failover`.
+ * Measures how long partitions are unavailable when a node crashes, shuts down gracefully or is paused: `npm run
+ * bench:failover`.
  *
- * Three real nodes that reach each other directly, and a writer for each partition that waits for nothing itself (`cluster/Writer`).
- * Time and again one of them, the controller every other time, is hit, comes back, and everything is made whole before the next one.
- * "Nothing" is the same time without a fault: what the machine alone does to the figures.
+ * Three real nodes connect directly, and each partition has a writer that adds no delay of its own (`cluster/Writer`).
+ * The benchmark repeatedly signals one node (the controller every other time), brings it back, and waits until the
+ * cluster is healthy. The row "nothing" measures the same time without a fault, which shows the host's own noise.
  *
  *   npm run bench:failover -- [--signal SIGKILL,SIGTERM,SIGSTOP] [--times 20] [--partitions 12] [--pace-ms 5]
  */
@@ -25,7 +26,7 @@ const isSignal = (name: string): name is Signal => (SIGNALS as ReadonlyArray<str
 
 export interface FailoverOptions {
   readonly signals: ReadonlyArray<Signal>
-  /** Faults of each kind. */
+  /** The number of faults of each kind. */
   readonly times: number
   readonly partitions: number
   readonly paceMs: number
@@ -34,19 +35,20 @@ export interface FailoverOptions {
 
 export interface FailoverReport {
   readonly silences: Silences
-  /** From SIGTERM to the end of the process. */
+  /** The times from SIGTERM to process exit. */
   readonly stopMs: ReadonlyArray<number>
-  /** Leaders that changed while nothing happened. */
+  /** The number of leader changes without a fault. */
   readonly leaderChangesInCalm: number
 }
 
 const pause = (ms: number): Promise<void> => new Promise((next) => setTimeout(next, ms))
 
-/** Until each partition has taken another record. */
+/** Waits until each partition has acknowledged another record. */
 const flows = async (writers: ReadonlyArray<Writer>): Promise<void> => {
   const since = performance.now()
   while (writers.some(({ lastMs }) => lastMs <= since)) {
-    if (performance.now() - since > FLOWS_MS_MAX) throw new Error(`some partitions are silent for ${FLOWS_MS_MAX} ms`)
+    if (performance.now() - since > FLOWS_MS_MAX)
+      throw new Error(`some partitions have been unavailable for ${FLOWS_MS_MAX} ms`)
     await pause(1)
   }
 }
@@ -104,7 +106,7 @@ export const clusterFailover = async (options: FailoverOptions): Promise<Failove
     await flows(writers)
     const measure = new Measure(nodes, writers)
     for (let i = 0; i < options.times * options.signals.length; i++) {
-      // Each node leads its share, so that every fault takes leaders away.
+      // Every node must lead some partitions, so that every fault forces elections.
       await balanced(nodes.bootstrap, WHOLE_MS_MAX)
       await flows(writers)
       await measure.calm()
@@ -143,7 +145,7 @@ if (import.meta.main) {
   })
   const stops = [0.5, 1].map((part) => quantile(stopMs, part).toFixed(0))
   process.stdout.write(`${silences.table()}\n`)
-  if (stopMs.length > 0) process.stdout.write(`a stop takes ${stops[0]} ms in the median, ${stops[1]} at most\n`)
-  process.stdout.write(`leaders that changed without a fault: ${leaderChangesInCalm}\n`)
+  if (stopMs.length > 0) process.stdout.write(`graceful shutdown: p50 ${stops[0]} ms, max ${stops[1]} ms\n`)
+  process.stdout.write(`leader changes without a fault: ${leaderChangesInCalm}\n`)
   process.exit(0)
 }

@@ -1,8 +1,8 @@
 /**
- * Thousands of partitions on three real nodes: what they cost while nothing happens, and how long one that dies leaves its share
- * without a leader: `npm run bench:many -- [--topics 100] [--partitions 100] [--controller]`.
+ * Measures thousands of partitions on three real nodes: their idle cost, and how long a crashed node's partitions have
+ * no leader. Run `npm run bench:many -- [--topics 100] [--partitions 100] [--controller]`.
  *
- * Times hold for a machine of its own: three nodes and whoever asks them share the processors.
+ * The times are valid only on a dedicated host, because the three nodes and the client share its CPUs.
  */
 import { existsSync, readFileSync } from "node:fs"
 import { join } from "node:path"
@@ -20,9 +20,9 @@ const WHOLE_MS_MAX = 120_000
 const LED_MS_MAX = 60_000
 const LOOK_MS = 20
 const TOPICS_A_LOOK = 5
-/** New leaders commit their markers and report after they are named. */
+/** After their election, new leaders still commit epoch start records and send reports. */
 const AFTERMATH_MS = 2_000
-/** Of `/proc`: a hundredth of a second. */
+/** The clock tick of `/proc`. */
 const TICK_MS = 10
 const MIB = 1024 * 1024
 
@@ -38,7 +38,7 @@ const residentMib = (pid: number): number => {
   return Math.round((pages * 4096) / MIB)
 }
 
-/** Waits until the node has told of the time up to `untilMs`. */
+/** Returns the node's tick measurements, once they cover the time up to `untilMs`. */
 const turnsOf = async (node: BrokerProcess, untilMs: number): Promise<ReadonlyArray<SecondOfTurns>> => {
   const file = join(node.dataDir, "turns.txt")
   while (node.running) {
@@ -46,10 +46,10 @@ const turnsOf = async (node: BrokerProcess, untilMs: number): Promise<ReadonlyAr
     if (turns.some(({ at }) => at >= untilMs)) return turns
     await pause(LOOK_MS)
   }
-  throw new Error(`A node that was to survive has ended:\n${node.output}`)
+  throw new Error(`A node exited unexpectedly:\n${node.output}`)
 }
 
-/** Asks for a few topics at a time: an answer about all of them would be the longest turn itself. */
+/** Requests a few topics at a time, because a response for all topics would itself cause the longest tick. */
 const ledElsewhere = Effect.fnUntraced(function* (client: KafkaClient, topics: number, dead: number) {
   for (let i = 0; i < topics; ) {
     const names = Array.from({ length: Math.min(TOPICS_A_LOOK, topics - i) }, (_, k) => `many-${i + k}`)
@@ -79,11 +79,11 @@ export interface ManyReport {
   readonly createdMs: number
   /** By node. */
   readonly residentMib: ReadonlyArray<number>
-  /** Of one core, by node, while nothing happens. */
+  /** The idle CPU use by node, in percent of one core. */
   readonly idlePercent: ReadonlyArray<number>
-  /** From the kill until the metadata names a living leader for each partition. */
+  /** The time from the kill until the metadata has a live leader for each partition. */
   readonly ledElsewhereMs: number
-  /** By survivor: processor time of the longest turn of its event loop during the fail-over. */
+  /** The CPU time of the longest event-loop tick during the failover, by surviving node. */
   readonly longestTurnMs: ReadonlyArray<number>
 }
 

@@ -1,13 +1,15 @@
 /**
- * Three nodes under load, and whatever can happen to them: what was acknowledged is there, once, in its order, where it was said to
- * be; writing and reading go on; and at the end all nodes hold the same.
+ * Injects faults into three nodes under load. Every acknowledged record must be in the log exactly once, in order and
+ * at its offset. Reads and writes must resume, and at the end all nodes must hold the same data.
  *
- * In each round a fault strikes (`cluster/Faults`): kill -9, a lost disk, a node that sleeps and wakes as a leader of long ago, a stop in
- * order, a full or stalled disk, cut and slow links, sometimes two at once. `cluster/Writer` measures the silence of each partition and checks each answer;
- * `cluster/Clients` are producers and consumer groups as users run them, `cluster/Bank` books in transactions what they have written. When all is over and every replica in sync, the nodes are
- * killed, and `cluster/Disks` compares what they left, byte for byte.
+ * Each round injects one fault, or sometimes two (`cluster/Faults`): kill -9, a lost disk, a paused node that wakes as
+ * a stale leader, a graceful shutdown, a full or stalled disk, or cut and slow links. `cluster/Writer` measures each
+ * partition's unavailability and checks each response. `cluster/Clients` runs producers and consumer groups as users
+ * would, and `cluster/Bank` processes their records in transactions. At the end, when every replica is in sync, the
+ * nodes are killed and `cluster/Disks` compares their disks byte for byte.
  *
- *   npm run kill:cluster -- [--minutes 10 | --rounds N] [--seed N] [--faults kill,sleep] [--stands-ms 40000] [--partitions 12]
+ *   npm run kill:cluster -- [--minutes 10 | --rounds N] [--seed N] [--faults kill,sleep] [--stands-ms 40000]
+ *   [--partitions 12]
  */
 import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -26,25 +28,25 @@ import { Silences } from "./cluster/Silences.ts"
 import { verify } from "./cluster/Verify.ts"
 import type { Writer } from "./cluster/Writer.ts"
 
-/** Members that die are missed after a second; the groups' own topic has three replicas, as everything here. */
+/** Failed members time out after one second. The offsets topic has three replicas, like every topic here. */
 const BROKER = ["group.min.session.timeout.ms=1000", `default.replication.factor=${NODES}`, "min.insync.replicas=2"]
-/** Between two records of a partition. */
+/** The pause between two records of a partition. */
 const PACE_MS = 5
 const CALM_MS = 1_000
-/** A silence that is worth a word of each node. */
+/** After an outage this long, each node's view is added to the history. */
 const FLOWS_SOON_MS_MAX = 4_000
-/** How long a cluster may take to go on after a fault on a machine that others use as well. */
+/** How long the cluster may take to resume after a fault, on a busy host. */
 const FLOWS_AGAIN_MS_MAX = 30_000
 const WHOLE_MS_MAX = 120_000
-/** A coordinator's death, and sessions of consumers that come back as somebody else. */
+/** Allows for a coordinator failure, and for the old sessions of consumers that rejoin with a new member id. */
 const GROUPS_MS_MAX = 60_000
-/** Before one fault in so many a transaction is left open for good. */
+/** A transaction is abandoned before one in this many faults. */
 const DESERTION_ROUNDS = 8
 const TEARDOWN_MS_MAX = 30_000
 
 export interface ClusterOptions {
   readonly seed: number
-  /** The hunt ends after so many faults, or so much time. */
+  /** The run ends after `rounds` faults or after `minutes`. */
   readonly rounds: number
   readonly minutes: number
   readonly partitions: number
@@ -57,7 +59,7 @@ export interface ClusterReport {
   readonly rounds: number
   readonly acknowledged: number
   readonly commits: number
-  /** Of the bank, committed. */
+  /** The number of committed bank transactions. */
   readonly transactions: number
   readonly leaderChangesInCalm: number
   readonly metadataEntries: number
@@ -118,12 +120,12 @@ class Hunt {
     const ledThen = this.#writers.map(({ leader }) => leader)
     await Promise.all(faults.map((fault) => fault.end()))
     await this.#flows()
-    // The last ones come back from a majority that was gone: that is no silence of a fail-over.
-    if (quorumLives) this.#count(`${kind}, over`, ledThen, hit)
+    // If the majority was down, the outage is not a failover time and does not count.
+    if (quorumLives) this.#count(`${kind}, ended`, ledThen, hit)
     await this.#recovers(faults)
   }
 
-  /** Nothing is wrong: leaders stay, but for those who go back to where they belong. */
+  /** Measures a period without faults. Leaders may change only to return to their preferred replica. */
   async #calm(): Promise<void> {
     for (const writer of this.#writers) writer.mark()
     const before = this.#leaderChanges()
@@ -150,11 +152,11 @@ class Hunt {
 
   async #tellSilence(since: number): Promise<void> {
     const silent = this.#writers.filter(({ lastMs }) => lastMs <= since)
-    this.note(`silent: ${silent.map(({ asked }) => asked).join("; ")}`)
+    this.note(`unavailable: ${silent.map(({ asked }) => asked).join("; ")}`)
     for (const [i, view] of (await viewsOf(this.#nodes)).entries()) this.note(`node ${i + 1}: ${view}`)
   }
 
-  /** Until each partition has taken another record. */
+  /** Waits until each partition has acknowledged another record. */
   async #flows(): Promise<void> {
     const since = performance.now()
     let told = false
@@ -172,11 +174,11 @@ class Hunt {
   }
 }
 
-/** What each node says of the cluster. */
+/** Returns each node's view of the cluster. */
 const viewsOf = (nodes: Nodes): Promise<ReadonlyArray<string>> =>
   Promise.all(
     nodes.bootstraps.map((bootstrap) =>
-      statusOf(bootstrap, 3_000).then(described, (failure: unknown) => `says nothing (${failure})`)
+      statusOf(bootstrap, 3_000).then(described, (failure: unknown) => `no response (${failure})`)
     )
   )
 
@@ -186,7 +188,7 @@ const settled = async (nodes: Nodes, writers: ReadonlyArray<Writer>, clients: Cl
   await clients.verify()
   await bank.verify()
   await clients.checkCommits()
-  // In sync is not the same as up to date: the last transactions have only just been ended.
+  // In sync does not mean up to date: the last transactions have only just ended.
   const topics = [
     [TOPIC, writers.length],
     [CLIENTS_TOPIC, CLIENTS_PARTITIONS],
@@ -195,7 +197,7 @@ const settled = async (nodes: Nodes, writers: ReadonlyArray<Writer>, clients: Cl
   for (const [topic, partitions] of topics) {
     await ask(nodes.bootstrap, (client) => heldByAll(client, topic, partitions), WHOLE_MS_MAX)
   }
-  // Leaders that move back write markers: the disks are compared when they no longer do.
+  // Leaders that move back write epoch start records, so wait for that to finish before comparing the disks.
   await whole(nodes.bootstrap, WHOLE_MS_MAX)
   await Promise.all(nodes.processes.map((node) => node.end("SIGKILL")))
   return compareDisks(
@@ -231,10 +233,12 @@ export const clusterRounds = async (options: ClusterOptions): Promise<ClusterRep
         if (desertion === undefined) continue
         await whole(nodes.bootstrap, WHOLE_MS_MAX)
         hunt.note("whole")
-        hunt.note(`readers are past a transaction that was left ${Math.round(await bank.getsPast(desertion))} ms ago`)
+        hunt.note(
+          `consumers are past a transaction that was abandoned ${Math.round(await bank.getsPast(desertion))} ms ago`
+        )
       }
     })()
-    // Whoever finds a broken promise ends the hunt.
+    // The first violation ends the run.
     await Promise.race([hunting, Promise.all([running, hunting])])
     stopped.abort()
     await running
@@ -253,7 +257,7 @@ export const clusterRounds = async (options: ClusterOptions): Promise<ClusterRep
   } finally {
     stopped.abort()
     await nodes.dispose()
-    // A client that hangs must not keep what was found from being told.
+    // A client that hangs must not block the failure report.
     await Promise.race([running.catch(() => undefined), pause(TEARDOWN_MS_MAX)])
   }
 }

@@ -3,8 +3,8 @@ import { measure, sweep } from "./crashEverywhere.ts"
 
 const POINTS = 120
 
-describe("a crash at the boundaries of the disk", () => {
-  it("happens in a run that settles, carries, recycles and snapshots", async () => {
+describe("a crash at disk operation boundaries", () => {
+  it("is tested on a run that flushes, relocates, recycles and snapshots", async () => {
     const { boundaries, coverage } = await measure(1)
     expect(boundaries).toBeGreaterThan(800)
     expect(coverage.settledSegments).toBeGreaterThan(5)
@@ -13,7 +13,7 @@ describe("a crash at the boundaries of the disk", () => {
     expect(coverage.snapshots).toBeGreaterThan(0)
   })
 
-  it("loses, moves, repeats and invents nothing, twice in a row, with every kind of loss", async () => {
+  it("never loses, moves, duplicates or invents a record, across two crashes with every kind of loss", async () => {
     for (const seed of [1, 2]) {
       const report = await sweep({ seed, points: POINTS })
       expect(report.failures).toEqual([])

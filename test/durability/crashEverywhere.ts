@@ -1,10 +1,10 @@
 /**
- * A crash at every boundary of the disk in a scripted run, and what the node makes of it.
+ * Crashes a scripted run at every disk boundary and checks the node's recovery.
  *
- * The run is made once to count its boundaries (each change of bytes or names, each sync begun and ended). Then, for each
- * boundary and each kind of loss, it is made again and crashed there; the disk that is left is started, held against all
- * promises, and used; that life crashes at a random boundary, often within the recovery; the third ends cleanly, and the
- * fourth begins from the checkpoint of a clean stop.
+ * A first run counts the boundaries (each change of bytes or names, and each start and end of a sync). Then the run is
+ * repeated and crashed at each boundary, with each kind of loss. The node restarts on the crashed disk, is checked
+ * against the model, and does more work. This second run crashes at a random boundary, often during recovery. The third
+ * run stops cleanly, and the fourth starts from its checkpoint.
  *
  *   node test/durability/crashEverywhere.ts [--all] [--seed N] [--points N] [--from K] [--loss lost|some|torn|killed]
  */
@@ -28,7 +28,7 @@ export interface SweepReport {
   readonly failures: ReadonlyArray<string>
 }
 
-/** What a life covered, so that a test can say that it covered enough. */
+/** Counters that let a test assert that a run covered enough. */
 export interface Coverage {
   settledSegments: number
   carriedBatches: number
@@ -37,18 +37,18 @@ export interface Coverage {
 }
 
 interface LifeOptions {
-  /** For the report of a failure: first to fourth. */
+  /** The run's number, 1 to 4, for failure reports. */
   readonly number: number
   readonly disk: SimulatedDisk
   readonly promises: Promises
   readonly random: Prng
   readonly steps: number
-  /** Crash after this boundary of the disk. */
+  /** The disk boundary after which to crash. */
   readonly crashAt?: { readonly boundary: number; readonly loss: Loss; readonly seed: number }
   readonly coverage?: Coverage
 }
 
-/** One start, its work, and its end. Answers the disk that a crash left, or undefined when it ended cleanly. */
+/** Starts the node, runs the script, and stops. Returns the crashed disk, or undefined after a clean shutdown. */
 const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
   const { disk, promises, random, crashAt } = options
   const isAlive = () => disk.alive
@@ -82,12 +82,12 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
   const exit = yield* Effect.exit(
     Effect.timeoutOrElse(whole, {
       duration: HANG,
-      orElse: () => Effect.die(new Broken(`nothing moves any more (boundary ${disk.operations})`))
+      orElse: () => Effect.die(new Broken(`no progress (boundary ${disk.operations})`))
     })
   )
   const brokenPromise = Exit.isFailure(exit) && Cause.squash(exit.cause) instanceof Broken
   if (Exit.isFailure(exit) && (left === undefined || brokenPromise)) {
-    return yield* Effect.die(new Broken(`life ${options.number}: ${sentenceOf(exit.cause)}`))
+    return yield* Effect.die(new Broken(`run ${options.number}: ${sentenceOf(exit.cause)}`))
   }
   promises.hold()
   return left
@@ -101,7 +101,7 @@ const sentenceOf = (cause: Cause.Cause<unknown>): string => {
 const quiet =
   process.env.CRASH_LOG === undefined ? Effect.provide(Logger.layer([])) : <A, E>(run: Effect.Effect<A, E>) => run
 
-/** Four lives on one disk. */
+/** Runs the node four times on one disk. */
 const crashedAt = (seed: number, boundary: number, loss: Loss) => {
   let second = ""
   return Effect.gen(function* () {
@@ -122,7 +122,7 @@ const crashedAt = (seed: number, boundary: number, loss: Loss) => {
     const again = yield* oneLife({ number: 2, disk, promises, random, steps: STEPS_LATER, crashAt })
     disk = again ?? disk.crash("lost", random.uint32())
     yield* oneLife({ number: 3, disk, promises, random, steps: STEPS_LATER })
-    // A clean stop leaves nothing to lose.
+    // After a clean shutdown, there is no unsynced data to lose.
     disk = disk.crash("lost", random.uint32())
     yield* oneLife({ number: 4, disk, promises, random, steps: 5 })
   }).pipe(
@@ -142,7 +142,10 @@ export const measure = async (seed: number): Promise<{ readonly boundaries: numb
   return { boundaries: disk.operations, coverage }
 }
 
-/** `points` boundaries spread over the run and shifted by the seed, each with every kind of loss in turn; or all of all. */
+/**
+ * Crashes at `points` boundaries, spread over the run and shifted by the seed, rotating through the kinds of loss.
+ * "all" tests every boundary with every kind.
+ */
 export const sweep = async (options: {
   readonly seed: number
   readonly points: number | "all"

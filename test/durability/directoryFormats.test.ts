@@ -1,10 +1,11 @@
 /**
- * Data directories of older formats, as their versions left them, open whole.
+ * Data directories in older formats must open with all their data.
  *
- * `testdata/format-2.tar.br` was written by the last version of format 2, with every kind of thing in it: topics of all codecs,
- * compacted, deleted, made anew, extended and emptied ones, names of 249 characters, settled files and an unsettled end of the
- * write-ahead log, idempotent producers, groups of both protocols with members and without, configs and quotas. `killed` was
- * left by `kill -9`, `clean` by a stop. `format-2.json` is the image that the same version gave of copies of them.
+ * `testdata/format-2.tar.br` was written by the last version that used format 2. It has topics with every codec;
+ * compacted, deleted, recreated, extended and emptied topics; names of 249 characters; flushed files and an unflushed
+ * WAL tail; idempotent producers; groups of both protocols, with and without members; configs and quotas. `killed` is
+ * the directory after `kill -9`, and `clean` after a graceful shutdown. `format-2.json` is the image that the same
+ * version served from copies of them.
  */
 import { execFileSync } from "node:child_process"
 import { readFileSync, rmSync, writeFileSync } from "node:fs"
@@ -20,7 +21,7 @@ const TIMES = {
   times: [0, 1000, 1001, 5000, 5001, 9000, 9001].map((ms) => FIRST + ms),
   settled: [0, 17, 39, 40].map((ms) => FIRST + ms)
 }
-/** The records are as old as the directory: nothing in it may expire meanwhile. */
+/** The records are as old as the archive, so expiration is turned off. */
 const NEVER = ["offsets.retention.minutes=100000000", "producer.id.expiration.ms=2147483647"]
 
 const unpack = (name: string, into: string): void => {
@@ -31,7 +32,7 @@ const unpack = (name: string, into: string): void => {
 }
 
 it.each(["killed", "clean"])(
-  "a directory of format 2 that was left %s holds everything, also after further starts",
+  "a format 2 directory (%s) keeps all its data, also after more restarts",
   async (name) => {
     const expected = JSON.parse(readFileSync(join(TESTDATA, "format-2.json"), "utf8"))[name]
     const directory = temporaryDirectory()

@@ -37,9 +37,9 @@ const readable = Effect.fnUntraced(function* (partition: Partition, promises: Pr
 
 const turns = (count: number) => Effect.repeat(Effect.yieldNow, { times: count - 1 })
 
-describe("a sync of the WAL that fails", () => {
+describe("a failed WAL sync", () => {
   for (const loss of ["killed", "lost", "torn"] as const) {
-    it(`tells everyone who waits, once, and nothing is acknowledged or tried again; the disk is right after it (${loss})`, () =>
+    it(`fails every waiter once, acknowledges and retries nothing, and leaves a consistent disk (${loss})`, () =>
       run(
         Effect.gen(function* () {
           const disk = new SimulatedDisk(7)
@@ -48,7 +48,7 @@ describe("a sync of the WAL that fails", () => {
           yield* promises.propose(stack, creation("t", TOPIC, PARTITIONS), alive)
           for (let i = 0; i < 30; i++) yield* send(stack, promises, i % PARTITIONS)
 
-          // The kernel tells of it once: the sync after it succeeds.
+          // The kernel reports the error once, and the next sync succeeds.
           let failures = 1
           disk.refuse = (operation, path) =>
             operation === "datasync" && path.includes("/wal/") && failures-- > 0 ? "EIO" : undefined
@@ -115,7 +115,7 @@ const SITES: ReadonlyArray<Site> = [
   }
 ]
 
-/** Sends until one is refused or not answered any more, or `most` went well. Answers the one that waits. */
+/** Appends until an append is rejected or blocks, or `most` have succeeded. Returns the blocked append, if any. */
 const sendUntilStuck = Effect.fnUntraced(function* (stack: StorageStack, promises: Promises, most: number) {
   for (let i = 0; i < most; i++) {
     const log = promises.log("t", TOPIC, 0)
@@ -133,27 +133,27 @@ const sendUntilStuck = Effect.fnUntraced(function* (stack: StorageStack, promise
   return undefined
 })
 
-/** Space is there again: whoever is refused tries once more. */
+/** Retries an append until it succeeds, after space has been freed. */
 const sendAgain = Effect.fnUntraced(function* (stack: StorageStack, promises: Promises) {
-  // The log and the settler look for space once a second.
+  // The WAL and the flusher check for space once per second.
   const deadline = performance.now() + 10_000
   while (performance.now() < deadline) {
     if ((yield* send(stack, promises, 0)).errorCode === ErrorCode.NONE) return
     yield* Effect.yieldNow
   }
-  throw new Error("the log never took an append again")
+  throw new Error("the log never accepted an append again")
 })
 
 describe("a full disk", () => {
   for (const { name, refuses } of SITES) {
-    it(`at ${name}: reads go on, nothing acknowledged is lost, and writing resumes when there is room`, () =>
+    it(`at ${name}: reads continue, nothing acknowledged is lost, and writes resume when there is space`, () =>
       run(
         Effect.gen(function* () {
           const disk = new SimulatedDisk(11)
           const promises = new Promises()
           const stack = yield* begin(disk, promises)
           yield* promises.propose(stack, creation("t", TOPIC, PARTITIONS), alive)
-          // Less than a segment of the log: its spare is there, and the next one is to be made on the full disk.
+          // Less than one WAL segment: its spare exists, and the next spare must be created on the full disk.
           for (let i = 0; i < 20; i++) yield* send(stack, promises, i % PARTITIONS, 1_000)
           let refused = 0
           disk.refuse = (operation, path) => {

@@ -1,6 +1,7 @@
 /**
- * A directory of format 2 is updated, crashes at each boundary of the disk, may be used by the old version again, and is
- * updated to the end. Then Kafka's rule finds what was committed last, and what was deleted is nowhere.
+ * Upgrades a format 2 directory with a crash at each disk boundary, after which the old version may use it again. When
+ * the upgrade has finished, the latest commits must be in the partitions that Kafka's rule selects, and deleted offsets
+ * must be gone.
  */
 import {
   coordinatorPartition,
@@ -35,7 +36,7 @@ const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
 const formatOf = (disk: SimulatedDisk): number =>
   JSON.parse(Buffer.from(readWhole(disk.service, `${DATA}/node.json`)).toString()).format
 
-/** Commits where the rule of format 2 has it; undefined deletes. */
+/** Commits to the partition that format 2 selects. An undefined offset deletes. */
 const commit = Effect.fnUntraced(function* (
   stack: StorageStack,
   offsets: Offsets,
@@ -52,7 +53,7 @@ const commit = Effect.fnUntraced(function* (
   else offsets.set(`${groupId}/${topic}`, offset)
 })
 
-/** What lives in each partition of the topic. */
+/** Returns the live offsets in each partition of the offsets topic. */
 const stored = Effect.fnUntraced(function* (stack: StorageStack) {
   const found: Array<Offsets> = []
   for (let number = 0; number < PARTITIONS; number++) {
@@ -93,7 +94,7 @@ const update = Effect.fnUntraced(function* (disk: SimulatedDisk, stack: StorageS
   )
 })
 
-/** Answers what the crash left, or undefined when the update ended before that boundary. */
+/** Returns the crashed disk, or undefined if the upgrade finished before that boundary. */
 const updateUntil = Effect.fnUntraced(function* (disk: SimulatedDisk, boundary: number, loss: Loss) {
   const stack = yield* startStack(disk.service)
   const from = disk.operations
@@ -137,7 +138,7 @@ const interruptedAt = Effect.fnUntraced(function* (boundary: number, loss: Loss)
   return format
 })
 
-it("groups are where Kafka's rule has them, wherever the update was interrupted", async () => {
+it("groups end up in the partitions that Kafka's rule selects, wherever the upgrade was interrupted", async () => {
   const formats = new Set<number>()
   let boundary = 1
   for (let ended = false; !ended; boundary++) {

@@ -1,10 +1,10 @@
 /**
- * kill -9 among consumer groups, again and again: nobody waits for ever, and what was committed stays committed.
+ * Repeatedly kills a broker that serves consumer groups. No member may hang, and no committed offset may be lost.
  *
- * Members of several groups, by two unmodified clients and one of the consumer protocol, come, go and commit while a producer
- * writes to every partition. At a random moment the broker is killed and started again on its port. Then every partition of
- * every group must be consumed again in time, the committed offsets must be explained by the commits (`CommitHistory`), and
- * whoever leaves must be gone within `LEAVING_MS_MAX`. In some rounds all members leave at once right after the restart.
+ * Members of several groups (two unmodified clients and one consumer protocol client) join, leave and commit while a
+ * producer writes to every partition. At a random moment, the broker is killed and restarted on its port. Then every
+ * group must consume every partition again in time, the commits must explain the committed offsets (`CommitHistory`),
+ * and leaving members must be gone within `LEAVING_MS_MAX`. In some rounds, all members leave right after the restart.
  *
  *   node test/durability/groupRounds.ts [--rounds 100] [--seed N] [--recovery-ms 2000]
  */
@@ -18,7 +18,10 @@ import { CommitHistory, type FoundOffset } from "./CommitHistory.ts"
 import { consumerProtocolMember } from "./ConsumerProtocolMember.ts"
 import { type GroupMember, kafkaJsMember, type MemberEvents, platformaticMember } from "./GroupMembers.ts"
 
-/** Each group is of one client, since they offer no protocol in common; delta is of the consumer protocol (KIP-848). */
+/**
+ * Each group uses one client, because the clients have no assignor in common. delta uses the consumer protocol
+ * (KIP-848).
+ */
 const CLIENTS = {
   alpha: kafkaJsMember,
   beta: platformaticMember,
@@ -39,7 +42,7 @@ const EXODUS_EVERY = 3
 const PRODUCE_EVERY_MS = 10
 const LOG_TAIL = 60
 
-/** As quick as the members of the classic groups ask for themselves. */
+/** Short timeouts, like the ones that the members of the classic groups request. */
 const BROKER = [
   "group.min.session.timeout.ms=1000",
   "group.initial.rebalance.delay.ms=100",
@@ -62,7 +65,7 @@ export interface GroupRoundsReport {
   readonly members: number
   readonly commitsAcknowledged: number
   readonly restartMsMax: number
-  /** From the port's first answer after a kill until every partition of the group is consumed. */
+  /** The time from the broker's first response after a kill until the group has consumed every partition. */
   readonly recoveryMs: Readonly<Record<GroupId, Quantiles>>
   readonly recoveryMsMax: number
   readonly leavingMsMedian: number
@@ -70,7 +73,7 @@ export interface GroupRoundsReport {
 }
 
 class Rounds implements MemberEvents {
-  /** By group: a duration for each round. */
+  /** The recovery time of each round, by group. */
   readonly recoveries: Readonly<Record<GroupId, Array<number>>> = { alpha: [], beta: [], gamma: [], delta: [] }
   readonly leavings: Array<number> = []
   readonly restarts: Array<number> = []
@@ -85,7 +88,7 @@ class Rounds implements MemberEvents {
   #failure: Error | undefined
   #produced: ReturnType<typeof setTimeout> | undefined
   #kills = 0
-  /** Partitions of each group of which something was consumed and committed since the last kill. */
+  /** The partitions that each group has consumed and committed since the last kill. */
   #consumed = nothingConsumed()
   #onConsumed = (): void => {}
   made = 0
@@ -110,7 +113,7 @@ class Rounds implements MemberEvents {
   readonly committing: MemberEvents["committing"] = async (groupId, partition, offset, commit) => {
     const kills = this.#kills
     await this.history.commit(groupId, partition, offset, commit)
-    // What was asked of the dead broker says nothing about the one that lives.
+    // A commit to the killed broker proves nothing about the restarted broker.
     if (kills !== this.#kills) return
     this.#consumed[groupId as GroupId].add(partition)
     this.#onConsumed()
@@ -144,7 +147,7 @@ class Rounds implements MemberEvents {
     await Promise.allSettled([this.#producer.disconnect(), this.#admin.disconnect()])
   }
 
-  /** Between two and seven members of each group. */
+  /** Adds members until each group has between two and seven. */
   #fill(): void {
     const wanted = this.#between(MEMBERS_MIN, MEMBERS_MAX)
     for (const groupId of GROUPS) {
@@ -172,7 +175,7 @@ class Rounds implements MemberEvents {
     this.#members.push(CLIENTS[groupId]({ name, bootstrap, groupId, topic: TOPIC, events: this }))
   }
 
-  /** Never the last two of a group: somebody must consume. */
+  /** Removes a random member, but keeps at least two in each group so that it still consumes. */
   #leaveAny(): void {
     const spare = this.#members.filter(({ groupId }) => this.#members.filter((m) => m.groupId === groupId).length > 2)
     if (spare.length > 0) this.#leave(spare[this.#random.uint32() % spare.length]!)
@@ -197,7 +200,7 @@ class Rounds implements MemberEvents {
     const deadline = performance.now() + LEAVING_MS_MAX
     while (this.#leaving.size > 0 && this.#failure === undefined) {
       if (performance.now() > deadline) {
-        throw await this.#stuck(`members that leave are not gone after ${LEAVING_MS_MAX} ms`, [...this.#leaving])
+        throw await this.#stuck(`members are still leaving after ${LEAVING_MS_MAX} ms`, [...this.#leaving])
       }
       await pause(10)
     }
@@ -224,7 +227,7 @@ class Rounds implements MemberEvents {
     clearTimeout(timer)
     if (missing.size === 0) return
     const concerned = [...this.#members, ...this.#leaving].filter(({ groupId }) => missing.has(groupId as GroupId))
-    throw await this.#stuck(`${[...missing]} do not consume ${this.#recoveryMsMax} ms after the restart`, concerned)
+    throw await this.#stuck(`${[...missing]} are not consuming ${this.#recoveryMsMax} ms after the restart`, concerned)
   }
 
   async #committedOffsets(): Promise<ReadonlyArray<FoundOffset>> {
@@ -237,7 +240,7 @@ class Rounds implements MemberEvents {
     return found
   }
 
-  /** This client takes a coordinator that loads for an error. */
+  /** Retries, because kafkajs treats a loading coordinator as an error. */
   async #fetchOffsets(groupId: GroupId): Promise<Awaited<ReturnType<Admin["fetchOffsets"]>>> {
     const deadline = performance.now() + LOADING_MS_MAX
     while (true) {
@@ -255,11 +258,11 @@ class Rounds implements MemberEvents {
     const next = () => {
       this.#produced = setTimeout(() => this.#produce(), PRODUCE_EVERY_MS)
     }
-    // A batch that is lost with the broker is nobody's: others follow.
+    // A batch that is lost in a crash does not matter, because more batches follow.
     this.#producer.send({ topic: TOPIC, messages }).then(next, next)
   }
 
-  /** What is needed to tell whose fault it is. */
+  /** Returns an error with the state and logs needed to find the cause of a hang. */
   async #stuck(what: string, members: ReadonlyArray<GroupMember>): Promise<Error> {
     const lines = [what]
     const described = await this.#admin
@@ -283,7 +286,7 @@ class Rounds implements MemberEvents {
         const [own, target] = [assignment, targetAssignment].map((all) =>
           all.topicPartitions.map(({ partitions }) => partitions.join(" ")).join(", ")
         )
-        return `  ${clientId} ${memberId} in epoch ${memberEpoch} has [${own}] and shall have [${target}]`
+        return `  ${clientId} ${memberId} in epoch ${memberEpoch} has [${own}], target [${target}]`
       })
     ])
     return lines.join("\n")
@@ -294,7 +297,7 @@ class Rounds implements MemberEvents {
   }
 }
 
-/** `recoveryMsMax`: from the restart until every partition of every group is consumed again. */
+/** Runs the rounds. `recoveryMsMax` limits the time from a restart until every group consumes every partition again. */
 export const groupRounds = async (rounds: number, seed: number, recoveryMsMax: number): Promise<GroupRoundsReport> => {
   const settings = BROKER.flatMap((setting) => ["--set", setting])
   const broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn", ...settings])
@@ -368,6 +371,6 @@ if (import.meta.main) {
   process.stdout.write(`seed ${values.seed}\n`)
   const report = await groupRounds(Number(values.rounds), Number(values.seed), Number(values["recovery-ms"]))
   process.stdout.write(`${JSON.stringify(report)}\n`)
-  // A kafkajs consumer that crashed while it was told to disconnect starts itself again and never ends.
+  // A kafkajs consumer that crashes while it disconnects restarts itself and would keep the process running.
   process.exit(0)
 }

@@ -1,9 +1,10 @@
 /**
- * kill -9 under load, again and again on one data directory: what was acknowledged must be there, where it was said to be.
+ * Repeatedly kills a broker under load on one data directory. Every acknowledged record must be at its acknowledged
+ * offset.
  *
- * Idempotent producers of an unmodified client send single records with acks=all and note what each acknowledgement said.
- * At a random moment the broker is killed and started again. Then every partition is read from its beginning: each record
- * that was ever acknowledged (in any round) lies at its offset; nothing lies twice; offsets have no holes.
+ * Idempotent producers on an unmodified client send single records with acks=all and record each acknowledgment. At a
+ * random moment, the broker is killed and restarted. Then every partition is read from the start: each record
+ * acknowledged in any round must be at its offset, with no duplicates and no gaps.
  *
  *   node test/durability/killRounds.ts [--rounds 200] [--seed N] [--producers 8] [--large-every N]
  */
@@ -21,7 +22,7 @@ const TOPIC = "killed"
 const PARTITIONS = 4
 const LOAD_MS_MIN = 40
 const LOAD_MS_MAX = 400
-/** Before each kill, however little of its time the machine gave to the round. */
+/** The minimum number of records acknowledged before each kill, even on a busy host. */
 const ACKNOWLEDGED_MIN = 12
 
 export interface KillReport {
@@ -31,10 +32,10 @@ export interface KillReport {
   readonly restartMsMax: number
 }
 
-/** Larger than what goes through the write-ahead log. */
+/** Makes a record too large to go through the WAL. */
 const PADDING = "x".repeat(300_000)
 
-/** What the producers were told: by partition, offset to value, without its padding. */
+/** The acknowledged values without their padding, by partition and offset. */
 type Acknowledged = ReadonlyArray<Map<number, string>>
 
 class Load {
@@ -49,12 +50,12 @@ class Load {
     this.#largeEvery = largeEvery
   }
 
-  /** Runs until `stopped` says so; a producer whose send fails ends quietly, since the broker is being killed. */
+  /** Runs until `stopped` is aborted. After that, a failed send is ignored, because the broker is being killed. */
   run(producers: number, stopped: AbortSignal): Promise<unknown> {
     return Promise.all(Array.from({ length: producers }, (_, i) => this.#produce(i, stopped)))
   }
 
-  /** Completes when so many more records are acknowledged. */
+  /** Resolves when `more` further records are acknowledged. */
   acknowledges(more: number): Promise<void> {
     const due = count(this.acknowledged) + more
     return new Promise((resolve) => {
@@ -82,7 +83,7 @@ class Load {
         const sent = isLarge ? value + PADDING : value
         const result = await producer.send({ messages: [{ topic: TOPIC, partition, value: sent }] })
         const at = result.offsets?.[0]
-        if (at === undefined) throw new Error("an acknowledgement without an offset")
+        if (at === undefined) throw new Error("an acknowledgment without an offset")
         this.acknowledged[at.partition]!.set(Number(at.offset), value)
         this.#onAcknowledged()
       }
@@ -94,25 +95,26 @@ class Load {
   }
 }
 
-/** Throws with a sentence that names the first broken promise. */
+/** Checks the log against the acknowledgments. Throws at the first violation. */
 const verify = async (bootstrap: string, acknowledged: Acknowledged): Promise<void> => {
   for (let partition = 0; partition < PARTITIONS; partition++) {
     const read = await readPartition(bootstrap, TOPIC, partition)
     const values = read.map((value) => (value.endsWith(PADDING) ? value.slice(0, -PADDING.length) : value))
     const seen = new Set<string>()
     for (const [offset, value] of values.entries()) {
-      if (seen.has(value))
-        throw new Error(`${value} lies twice in partition ${partition}, the second time at ${offset}`)
+      if (seen.has(value)) throw new Error(`${value} is duplicated in partition ${partition}, at ${offset}`)
       seen.add(value)
     }
     for (const [offset, value] of acknowledged[partition]!) {
       if (values[offset] === value) continue
-      throw new Error(`${value} was acknowledged at ${partition}/${offset}; there is ${values[offset] ?? "nothing"}`)
+      throw new Error(
+        `${value} was acknowledged at ${partition}/${offset}, but the log has ${values[offset] ?? "nothing"}`
+      )
     }
   }
 }
 
-/** `largeEvery`: one of so many records is large; 0: none. */
+/** Runs the rounds. One in `largeEvery` records is large, or none if it is 0. */
 export const killRounds = async (
   rounds: number,
   seed: number,
@@ -142,12 +144,12 @@ export const killRounds = async (
       await broker.start()
       restarts.push(broker.readyMs)
       await verify(broker.bootstrap, load.acknowledged).catch((error: unknown) => {
-        throw new Error(`round ${round} of seed ${seed}: ${error}\nThe broker said:\n${broker.output}`, {
+        throw new Error(`round ${round} of seed ${seed}: ${error}\nBroker output:\n${broker.output}`, {
           cause: error
         })
       })
       if (rounds >= 20 && round % 10 === 0)
-        process.stdout.write(`round ${round}: ${count(load.acknowledged)} acknowledged, all there\n`)
+        process.stdout.write(`round ${round}: ${count(load.acknowledged)} acknowledged, none lost\n`)
     }
     restarts.sort((a, b) => a - b)
     return {

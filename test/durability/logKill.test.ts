@@ -1,6 +1,6 @@
 /**
- * Administered logs in a real process that is killed: deleted records stay deleted, the newest value of each key and the
- * newest commit of a group stay, and the offsets topic does not grow with what was committed.
+ * Deletion and compaction in a real process that is killed. Deleted records stay deleted, the newest value of each key
+ * and a group's newest commit survive, and the offsets topic does not grow with the number of commits.
  */
 import { readdirSync, statSync } from "node:fs"
 import { join } from "node:path"
@@ -17,7 +17,7 @@ import { batchOf, createTopic, fetchOne, produce, utf8 } from "../badinput/Reque
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { readPartition } from "./readPartition.ts"
 
-/** Compaction at once, also of what is little. */
+/** Compacts immediately, even small logs. */
 const EAGER = ["--set", "log.cleaner.backoff.ms=20", "--set", "log.cleaner.max.compaction.lag.ms=1"]
 
 let broker: BrokerProcess | undefined
@@ -33,7 +33,7 @@ const begin = async (args: ReadonlyArray<string> = []): Promise<BrokerProcess> =
   return broker
 }
 
-/** Of the logs of a topic's partitions. */
+/** Returns the total size of a topic's segment files. */
 const logBytes = (dataDir: string, topic: string): number => {
   const folder = join(dataDir, "topics")
   const directories = readdirSync(folder).filter((name) => name.startsWith(`${topic}-`))
@@ -68,7 +68,7 @@ it("deleted records stay deleted", async () => {
   peer[Symbol.dispose]()
 }, 120_000)
 
-it("the newest value of each key stays, while the log is compacted and the process is killed", async () => {
+it("the newest value of each key survives kills during compaction", async () => {
   const node = await begin(EAGER)
   const newest = new Map<string, string>()
   let peer = await Peer.connect(node.port)
@@ -90,7 +90,7 @@ it("the newest value of each key stays, while the log is compacted and the proce
     const found = new Map(values.map((value) => [value.split("/")[0]!, value]))
     expect(found).toEqual(newest)
   }
-  // The active segment is never compacted: what comes after its time begins the next one.
+  // The active segment is never compacted. An append after segment.ms rolls it.
   await vi.waitFor(async () => {
     await produce(peer, topic, batchOf(["the next segment"]))
     const left = (await readPartition(node.bootstrap, "kv", 0)).filter((value) => value?.startsWith("key-"))

@@ -1,6 +1,6 @@
 /**
- * Three replicas of logs that lose records on purpose: by retention, DeleteRecords and compaction, written by idempotent producers,
- * while their leaders are killed. In the end all hold the same.
+ * Three replicas of logs that drop records by retention, DeleteRecords and compaction, written by idempotent producers
+ * while their leaders are killed. At the end, all replicas must be identical.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
@@ -18,7 +18,7 @@ import { heldByAll, produced } from "./cluster/Produced.ts"
 
 const PATIENCE_MS = 120_000
 const ROUNDS = 3
-/** Of each partition, before anything else happens. */
+/** The number of records per partition and round. */
 const RECORDS_A_ROUND = 150
 const KEYS = 20
 const PARTITIONS = 2
@@ -41,7 +41,7 @@ interface Written {
   count: number
 }
 
-/** Each record once, whatever happens to the leader. */
+/** Writes each record exactly once, whatever happens to the leader. */
 const write = (client: KafkaClient, one: Written, until: number) =>
   Effect.gen(function* () {
     for (; one.count < until; one.count++) {
@@ -63,7 +63,7 @@ const begin = (client: KafkaClient) =>
     return all
   })
 
-/** The older half of what was written goes. */
+/** Deletes the older half of the records. */
 const shorten = (client: KafkaClient, { topic: name, partition: partitionIndex, count }: Written) =>
   client.atLeader(name, partitionIndex, (connection) =>
     Effect.gen(function* () {
@@ -74,7 +74,7 @@ const shorten = (client: KafkaClient, { topic: name, partition: partitionIndex, 
     })
   )
 
-/** A leader dies while all is written to, and comes back. */
+/** Kills a leader during writes to all partitions, then restarts it. */
 const round = (nodes: Nodes, client: KafkaClient, all: ReadonlyArray<Written>, number: number) =>
   Effect.gen(function* () {
     const shortened = all.filter(({ topic }) => topic === "shortened")
@@ -93,7 +93,7 @@ const round = (nodes: Nodes, client: KafkaClient, all: ReadonlyArray<Written>, n
     yield* Effect.promise(() => whole(nodes.bootstrap, PATIENCE_MS))
   })
 
-it("replicas hold the same after retention, DeleteRecords, compaction and dead leaders", {
+it("replicas are identical after retention, DeleteRecords, compaction and leader crashes", {
   timeout: 4 * PATIENCE_MS
 }, async () => {
   const nodes = await Nodes.make({ links: false, args: BROKER.flatMap((setting) => ["--set", setting]) })
@@ -104,7 +104,7 @@ it("replicas hold the same after retention, DeleteRecords, compaction and dead l
       const client = yield* makeKafkaClient({ bootstrap: nodes.bootstrap, patient: true, timeoutMs: PATIENCE_MS })
       const all = yield* begin(client)
       for (let number = 0; number < ROUNDS; number++) yield* round(nodes, client, all, number)
-      // From here on nothing more expires, so that the logs stand still.
+      // Turns off retention, so that the logs no longer change.
       const enough = { _tag: "Set", name: "retention.bytes", value: "-1" } as const
       yield* alterConfigs(client, { kind: "topic", name: "expiring" }, [enough])
       for (const name of NAMES) yield* heldByAll(client, name, PARTITIONS)

@@ -21,7 +21,7 @@ const snapshot = (endOffset: number, payload: ReadonlyArray<number>): SnapshotFi
   payload: new Uint8Array(payload)
 })
 
-/** A start that is held against everything promised, registers, and lets the settler begin. */
+/** Starts a node, checks it against the model, registers it, and starts the flusher. */
 const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: Promises) {
   const stack = yield* startStack(disk.service)
   yield* promises.verify(stack)
@@ -30,7 +30,7 @@ const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: Promis
   return stack
 })
 
-/** Appends until the WAL segments of all of it are settled. */
+/** Appends until the WAL segments with all earlier records are flushed. */
 const settle = Effect.fnUntraced(function* (
   disk: SimulatedDisk,
   stack: StorageStack,
@@ -48,8 +48,8 @@ const settle = Effect.fnUntraced(function* (
   yield* stack.settler.idle
 })
 
-describe("names that were never synced", () => {
-  it("a metadata snapshot outlives a power cut, with the folder that it is the first in", () =>
+describe("unsynced directory entries", () => {
+  it("the first metadata snapshot and its new directory survive a power failure", () =>
     run(
       Effect.gen(function* () {
         const disk = new SimulatedDisk(1)
@@ -59,7 +59,7 @@ describe("names that were never synced", () => {
       })
     ))
 
-  it("a snapshot that a killed process had renamed and not synced is durable once a start has seen it", () =>
+  it("a snapshot that a killed process renamed but did not sync is durable once a start has seen it", () =>
     run(
       Effect.gen(function* () {
         const disk = new SimulatedDisk(1)
@@ -77,8 +77,8 @@ describe("names that were never synced", () => {
     ))
 
   for (const killed of [false, true]) {
-    const when = killed ? ", and a kill while its snapshot was made" : ""
-    it(`the first producer in a partition that already has files is known after a power cut${when}`, () =>
+    const when = killed ? ", and a kill while its snapshot was written" : ""
+    it(`the first producer in a partition that already has files survives a power failure${when}`, () =>
       run(
         Effect.gen(function* () {
           let disk = new SimulatedDisk(1)
@@ -92,7 +92,7 @@ describe("names that were never synced", () => {
             stack = yield* begin(disk, promises)
           }
           yield* settle(disk, stack, promises, PRODUCER)
-          // Out of the WAL, so that only the snapshot knows it.
+          // Moves the producer's batches out of the WAL, so that only the snapshot has its state.
           yield* settle(disk, stack, promises, -1)
           const left = disk.crash("lost", 1)
           yield* stack.close
@@ -102,7 +102,7 @@ describe("names that were never synced", () => {
       ))
   }
 
-  it("a file that a killed process had begun with a large batch is durable once a start has shown it", () =>
+  it("a file that a killed process created for a large batch is durable once a start has served it", () =>
     run(
       Effect.gen(function* () {
         const disk = new SimulatedDisk(1)
@@ -119,7 +119,7 @@ describe("names that were never synced", () => {
       })
     ))
 
-  it("a partition's folder that a killed process had made is durable once a start has settled into it", () =>
+  it("a partition directory that a killed process created is durable once a start has flushed into it", () =>
     run(
       Effect.gen(function* () {
         const disk = new SimulatedDisk(1)
@@ -137,7 +137,7 @@ describe("names that were never synced", () => {
     ))
 })
 
-/** One file a partition for all of the test. */
+/** Configs that keep each partition in one file for the whole test. */
 const large = () =>
   ({
     _tag: "AlterConfigs",
@@ -149,7 +149,7 @@ const large = () =>
     ]
   }) as const
 
-/** Works until the process is killed at the first such operation. Answers what the next process finds. */
+/** Runs `work` and kills the process at the first matching operation. Returns the disk that the next process finds. */
 const killedIn = Effect.fnUntraced(function* (
   disk: SimulatedDisk,
   stack: StorageStack,
@@ -166,7 +166,7 @@ const killedIn = Effect.fnUntraced(function* (
     untilTrue(() => killed !== undefined)
   )
   yield* stack.close
-  if (killed === undefined) throw new Error(`the node never came to ${operation} ${suffix}`)
+  if (killed === undefined) throw new Error(`the node never reached ${operation} ${suffix}`)
   return killed
 })
 

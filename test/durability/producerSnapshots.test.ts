@@ -18,7 +18,7 @@ const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: Promis
   return stack
 })
 
-/** `count` bursts of three batches, so that some are on their way to the disk whenever the settler writes a snapshot. */
+/** Appends `count` bursts of three batches, so that some are not yet durable whenever the flusher writes a snapshot. */
 const produce = Effect.fnUntraced(function* (
   disk: SimulatedDisk,
   stack: StorageStack,
@@ -36,7 +36,7 @@ const produce = Effect.fnUntraced(function* (
   }
 })
 
-/** End offset of the newest producer snapshot on the disk; -1 when there is none. */
+/** Returns the end offset of the newest producer snapshot on the disk, or -1 if there is none. */
 const snapshotEnd = (disk: SimulatedDisk): number => {
   const folder = `/data/topics/t-0.${TOPIC}`
   const ends = disk.service
@@ -47,7 +47,7 @@ const snapshotEnd = (disk: SimulatedDisk): number => {
   return Math.max(-1, ...ends)
 }
 
-/** Crashes when the n-th snapshot is durable. undefined: there were not that many. */
+/** Crashes when the nth snapshot is durable. Returns undefined if there were fewer snapshots. */
 const crashAtSnapshot = Effect.fnUntraced(function* (promises: Promises, n: number) {
   const disk = new SimulatedDisk(n)
   const crashed = Deferred.makeUnsafe<void>()
@@ -56,7 +56,7 @@ const crashAtSnapshot = Effect.fnUntraced(function* (promises: Promises, n: numb
   const stack = yield* begin(disk, promises)
   yield* promises.propose(stack, creation("t", TOPIC, 1), () => true)
   disk.onOperation = (operation, path) => {
-    // Each is counted when it begins and when it ends.
+    // Each sync is counted twice: at its start and at its end.
     if (operation !== "datasync" || !path.includes("producers.") || ++syncs !== 2 * n) return
     left = disk.crash("lost", n)
     Deferred.doneUnsafe(crashed, Exit.void)
@@ -66,7 +66,7 @@ const crashAtSnapshot = Effect.fnUntraced(function* (promises: Promises, n: numb
   return left
 })
 
-it("a snapshot of batches that a crash took is not believed when the log has grown past them", () =>
+it("a snapshot of batches lost in a crash is not used after the log has grown past them", () =>
   Effect.runPromise(
     Effect.gen(function* () {
       let ahead = 0
@@ -75,8 +75,9 @@ it("a snapshot of batches that a crash took is not believed when the log has gro
         const left = yield* crashAtSnapshot(promises, n)
         if (left === undefined) break
         const stack = yield* begin(left, promises)
-        if (snapshotEnd(left) > stack.partitions.findById(TOPIC, 0)!.logEndOffset) throw new Error("it is still there")
-        // Somebody else's records take the offsets of the lost ones.
+        if (snapshotEnd(left) > stack.partitions.findById(TOPIC, 0)!.logEndOffset)
+          throw new Error("a snapshot beyond the log end survived the start")
+        // Other records take the offsets of the lost records.
         yield* produce(left, stack, promises, -1, 4)
         ahead++
         const third = left.crash("lost", 1)

@@ -1,6 +1,6 @@
 /**
- * All values of a partition, read by our own client: complete, in order, the CRC of each batch checked. The index of a
- * value is its offset; an offset without a record stays empty.
+ * Reads all values of a partition in order with the built-in client, which checks each batch's CRC. A value's index is
+ * its offset, and an offset without a record stays empty.
  */
 import { EARLIEST, LATEST, listOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition as readRecords } from "@chronik-effect/server/client/kafka/Fetch.ts"

@@ -1,6 +1,6 @@
 /**
- * One of three nodes has trouble of its own: a full disk, or a network that takes nothing. The others go on as if nothing were, keep a
- * bounded number of bytes for it, and it repairs itself when the trouble is over.
+ * One of three nodes is degraded by a full disk or a stalled network. The other nodes must continue unaffected and
+ * buffer a bounded number of bytes for it. The node must recover by itself when the fault ends.
  */
 import { execFileSync, spawnSync } from "node:child_process"
 import { readFileSync, rmSync } from "node:fs"
@@ -23,14 +23,14 @@ const PATIENCE_MS = 240_000
 const TROUBLED = 2
 const TOPICS = ["large", "small"]
 const PARTITIONS = 2
-/** Whoever lacks something is shown as behind before the trouble is over. */
+/** Makes a lagging replica leave the ISR before the fault ends. */
 const SOON_BEHIND = ["--set", "replica.lag.time.max.ms=1000"]
-/** Of 1 MiB each: more than the troubled node, or anybody's buffers for it, can hold. */
+/** The number of 1 MiB batches: more than the degraded node, or any buffer for it, can hold. */
 const BATCHES = 300
 const FLOOD_FRAMES = 2_000
-/** On a machine that others use as well; a client gives up after 30 s. */
+/** The longest allowed outage on a busy host. A client gives up after 30 s. */
 const SILENT_MS_MAX = 20_000
-/** What a node may take more than before, whatever one of its peers does. */
+/** How much a node's memory may grow, whatever one of its peers does. */
 const GROWTH_BYTES_MAX = 350 * MIB
 
 const cleanups: Array<() => unknown> = []
@@ -41,7 +41,7 @@ afterEach(async () => {
 const residentBytes = (pid: number): number =>
   Number(/VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) * 1024
 
-/** A partition for each of the nodes without trouble, and led by it; the troubled one follows. */
+/** Creates a topic with one partition led by each healthy node. The degraded node is a follower. */
 const makeTopic = ({ bootstrap }: Nodes, name: string) =>
   ask(bootstrap, (client) =>
     client.atController((connection) => {
@@ -57,7 +57,7 @@ const makeTopic = ({ bootstrap }: Nodes, name: string) =>
 
 const records = buildBatch([{ value: new Uint8Array(MIB - 1_000).fill(7), timestamp: 0 }])
 
-/** Everything is acknowledged. */
+/** Writes the large batches. All must be acknowledged. */
 const writeMuch = ({ bootstrap }: Nodes) =>
   ask(bootstrap, (client) =>
     Effect.forEach(
@@ -67,7 +67,7 @@ const writeMuch = ({ bootstrap }: Nodes) =>
     )
   )
 
-/** Writes much, and small records beside it, while the node is in trouble; then it is over, and all hold the same. */
+/** Writes large and small records during the fault, ends the fault, and checks that all replicas are identical. */
 const throughTrouble = async (nodes: Nodes, begin: () => void, end: () => void): Promise<void> => {
   for (const name of TOPICS) await makeTopic(nodes, name)
   await whole(nodes.bootstrap, PATIENCE_MS)
@@ -99,8 +99,8 @@ const throughTrouble = async (nodes: Nodes, begin: () => void, end: () => void):
   expect(logs.get("large-0")!.end + logs.get("large-1")!.end).toBeGreaterThanOrEqual(BATCHES)
 }
 
-describe("a node in trouble", { timeout: 2 * PATIENCE_MS }, () => {
-  it("with a full disk harms nobody else, and catches up when there is room again", async ({ skip }) => {
+describe("a degraded node", { timeout: 2 * PATIENCE_MS }, () => {
+  it("with a full disk does not affect the others, and catches up when there is space again", async ({ skip }) => {
     const nodes = await Nodes.make({ links: false, args: SOON_BEHIND })
     cleanups.push(() => nodes.dispose())
     const { dataDir } = nodes.processes[TROUBLED]!
@@ -112,12 +112,12 @@ describe("a node in trouble", { timeout: 2 * PATIENCE_MS }, () => {
     cleanups.push(() => execFileSync("umount", ["-l", dataDir]))
     await nodes.start()
     const ballast = join(dataDir, "ballast")
-    // To the brim: also what the write-ahead log had not made its own yet.
+    // Fills the disk completely, including space that the WAL has not yet allocated.
     const fill = () => void spawnSync("dd", ["if=/dev/zero", `of=${ballast}`, "bs=1M"], { stdio: "ignore" })
     await throughTrouble(nodes, fill, () => rmSync(ballast))
   })
 
-  it("that reads a little now and then costs the others a bounded memory", async () => {
+  it("that reads only occasionally costs the others bounded memory", async () => {
     const nodes = await Nodes.make({ links: true, args: SOON_BEHIND })
     cleanups.push(() => nodes.dispose())
     await nodes.start()
@@ -138,7 +138,7 @@ describe("a node in trouble", { timeout: 2 * PATIENCE_MS }, () => {
     await throughTrouble(nodes, begin, end)
   })
 
-  it("that floods the others with records costs them a bounded memory, and nobody else notices", async () => {
+  it("that floods the others with records costs them bounded memory and does not affect clients", async () => {
     const nodes = await Nodes.make({ links: true })
     cleanups.push(() => nodes.dispose())
     await nodes.start()
@@ -160,7 +160,7 @@ describe("a node in trouble", { timeout: 2 * PATIENCE_MS }, () => {
   })
 })
 
-/** Somebody who passes for the troubled node sends the first one gigabytes: of an epoch to come, of a past one, for topics unknown. */
+/** Acts as the degraded node and sends gigabytes to node 1: for a future epoch, a past epoch and unknown topics. */
 const flood = (nodes: Nodes, clusterId: string) =>
   Effect.gen(function* () {
     const { topics } = yield* Effect.promise(() => ask(nodes.bootstrap, (client) => client.metadata(["large"])))

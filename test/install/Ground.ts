@@ -1,6 +1,6 @@
 /**
- * What the checks of an installation stand on: a temporary folder, the Nodes that users have, and commands run with one of
- * them in front of the path, as a version manager does it.
+ * The environment for the installation checks: a temporary folder, the Node versions that users have, and commands that
+ * run with one of those versions first on the PATH, as with a version manager.
  */
 import { execFile, spawn } from "node:child_process"
 import { once } from "node:events"
@@ -9,22 +9,25 @@ import { tmpdir } from "node:os"
 import { delimiter, join, resolve } from "node:path"
 
 export const REPOSITORY = resolve(import.meta.dirname, "../..")
-/** The command's own limit: a registry can be slow, a hanging test must not take all of CI's time. */
+/** The time limit per command. A registry can be slow, but a hanging test must not use up all of CI's time. */
 const LIMIT_MS = 600_000
 
 export interface Ground {
   readonly folder: string
-  /** Folders with a `node`, by the major version. */
+  /** The folders with a `node` executable, by major version. */
   readonly nodes: ReadonlyMap<string, string>
 }
 
 interface Place {
   readonly cwd: string
-  /** The folder of the Node that comes first in the path. */
+  /** The folder of the Node version to put first on the PATH. */
   readonly node?: string | undefined
 }
 
-/** Runs a program; what it printed comes back (with `stderr` also that), and an exit code other than 0 throws with it. */
+/**
+ * Runs a program and returns its stdout, plus its stderr if `stderr` is set. A non-zero exit code rejects with the
+ * output.
+ */
 export function run(
   program: string,
   args: ReadonlyArray<string>,
@@ -39,7 +42,10 @@ export function run(
   })
 }
 
-/** Without what npm tells its own scripts: the tests run under `npm run`, and their users do not. */
+/**
+ * Returns the environment without the variables that npm sets for scripts. These tests run under `npm run`, but users'
+ * commands do not.
+ */
 export function environment(node?: string): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env).filter(([name]) => !/^npm_|^NODE_ENV$|^INIT_CWD$/i.test(name))
   const path = (process.env.PATH ?? "").split(delimiter).filter((folder) => !folder.includes("node_modules"))
@@ -55,7 +61,10 @@ export function emptyProject(folder: string): string {
 export const npmInstall = (cwd: string, node: string | undefined, ...what: ReadonlyArray<string>): Promise<string> =>
   run("npm", ["install", "--no-audit", "--no-fund", "--prefer-offline", ...what], { cwd, node })
 
-/** Node 22 and 24 from npm beside the repository's own. Where npm has none for this machine, only that one. */
+/**
+ * Installs Node 22 and 24 from npm, in addition to the repository's version. If npm has no build for this host, only
+ * the repository's version is used.
+ */
 export async function makeGround(): Promise<Ground> {
   const folder = mkdtempSync(join(tmpdir(), "chronik-installed-"))
   const nodes = new Map([[process.versions.node.split(".")[0]!, resolve(process.execPath, "..")]])
@@ -70,7 +79,7 @@ export async function makeGround(): Promise<Ground> {
 
 export const removeGround = (ground: Ground): void => rmSync(ground.folder, { recursive: true, force: true })
 
-/** A broker started as a user starts it, by a command; ready when it says so. */
+/** Starts a broker with a command, as a user would, and resolves when it logs that it is ready. */
 export async function serve(
   program: string,
   args: ReadonlyArray<string>,
@@ -91,7 +100,7 @@ export async function serve(
     printed += text
   })
   const early = ended.then((code) => {
-    throw new Error(`The broker ended with ${code} before it was ready:\n${printed}`)
+    throw new Error(`The broker exited with ${code} before it was ready:\n${printed}`)
   })
   early.catch(() => {})
   const { host, port } = await Promise.race([ready, early])

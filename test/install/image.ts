@@ -1,6 +1,6 @@
 /**
- * Runs the commands of the Dockerfile's last stage without a container engine: in a clean folder that stands for the image's root, with
- * the packed package in place of the build stage's result. Ports are free ones, and the user is the one that runs this check.
+ * Runs the commands of the Dockerfile's last stage without a container engine. A clean folder stands in for the image's
+ * root, and the packed package for the build stage's result. It uses free ports and runs as the current user.
  */
 import { deepStrictEqual, match, rejects } from "node:assert"
 import { execFile, spawn } from "node:child_process"
@@ -14,7 +14,7 @@ import { environment, REPOSITORY } from "./Ground.ts"
 
 const execute = promisify(execFile)
 
-/** The arguments of each instruction of this name in the last stage. */
+/** Returns the arguments of each instruction with this name in the last stage. */
 function instructions(name: string): ReadonlyArray<string> {
   const text = readFileSync(join(REPOSITORY, "Dockerfile"), "utf8").replaceAll("\\\n", " ")
   const lines = text.slice(text.lastIndexOf("\nFROM ")).split("\n")

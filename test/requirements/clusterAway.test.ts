@@ -1,11 +1,12 @@
 /**
- * Nodes that are away while idempotent producers write without a pause.
+ * Nodes that are down while idempotent producers write continuously.
  *
- * Two of three: nothing can be acknowledged, and whoever writes is told so in time; a consumer that already knows the leader
- * still reads, and all resumes by itself.
+ * With two of three nodes down, nothing can be acknowledged and producers get a timely error. A consumer that already
+ * knows the leader can still read, and the cluster recovers without operator action.
  *
- * One, for so long that nothing of what it lacks is left as it was said: the metadata log begins with a snapshot behind its end, the
- * partitions' logs begin above its own. It gets both anew while clients go on, and holds the same as the others.
+ * With one node down for long enough, the records that it lacks are gone: the metadata log starts with a snapshot
+ * beyond its end, and the partition logs start beyond its own. It rebuilds both while clients continue, and ends up
+ * identical to the other nodes.
  */
 import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
@@ -27,7 +28,7 @@ import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
 const TOPIC = "orders"
 const PARTITIONS = 2
 const AWAY = 2
-/** A snapshot after each topic that comes and goes meanwhile. */
+/** Small enough to trigger a snapshot after each topic that is created and deleted. */
 const SNAPSHOT_BYTES = 500
 const OTHER_TOPICS = 3
 const OTHER_PARTITIONS = 100
@@ -59,14 +60,14 @@ afterAll(async () => {
   await nodes.dispose()
 }, PATIENCE_MS)
 
-/** End offset of the metadata that the node's newest snapshot holds; 0 as long as it has none. */
+/** Returns the end offset of the node's newest metadata snapshot, or 0 if it has none. */
 const snapshotEnd = (node: number): number => {
   const directory = join(nodes.processes[node]!.dataDir, "metadata")
   const names = existsSync(directory) ? readdirSync(directory) : []
   return Math.max(0, ...names.filter((name) => name.endsWith(".snapshot")).map((name) => Number.parseInt(name, 10)))
 }
 
-/** What a client tries again after. */
+/** The retriable errors. */
 const PASSING = [
   ErrorCode.REQUEST_TIMED_OUT,
   ErrorCode.NOT_ENOUGH_REPLICAS,
@@ -75,7 +76,7 @@ const PASSING = [
 ]
 const PRODUCE_MS = 1_000
 
-/** Of one record, written to the first node with `acks=all`. */
+/** Sends one record to the first node with `acks=all` and returns the error code. */
 const produceToFirst = (index: number): Promise<number> =>
   Effect.runPromise(
     Effect.gen(function* () {
@@ -90,7 +91,10 @@ const produceToFirst = (index: number): Promise<number> =>
     }).pipe(Effect.scoped)
   )
 
-/** Values by offset. The node is asked directly, because without a controller it does not name itself as a leader. */
+/**
+ * Returns the values by offset. Fetches from the node directly, because without a controller it does not report itself
+ * as the leader.
+ */
 const fetchFromFirst = (partition: number): Promise<ReadonlyArray<string>> =>
   Effect.runPromise(
     Effect.gen(function* () {
@@ -115,7 +119,7 @@ const fetchFromFirst = (partition: number): Promise<ReadonlyArray<string>> =>
   )
 
 it(
-  "without a majority writes fail in time, reads go on, and all resumes",
+  "without a majority, writes fail in time and reads continue, and the cluster recovers afterward",
   async () => {
     const { partitions } = await balanced(nodes.bootstrap, PATIENCE_MS)
     const { partition } = partitions.find(({ topic, leader }) => topic === TOPIC && leader === 1)!
@@ -123,7 +127,7 @@ it(
     await Promise.all([1, 2].map((node) => nodes.processes[node]!.end()))
     const acknowledged = writers[partition]!.offsets.slice()
     for (let i = 0; i < 3; i++) expect(PASSING).toContain(await produceToFirst(partition))
-    // Nobody is left to say who is away: the status must not look as if all were well.
+    // No controller is left to mark nodes as down, but the status must still not look healthy.
     const status = await commandLine(nodes.bootstraps[0]!, ["cluster", "status"])
     expect(status).toMatchObject({ code: 1, stdout: expect.stringContaining("There is no controller") })
     const values = await fetchFromFirst(partition)
@@ -136,7 +140,7 @@ it(
 )
 
 it(
-  "a node that needs a snapshot, and logs that begin above its own, is filled while clients go on",
+  "a node that is behind the metadata snapshot and the log starts is rebuilt while clients continue",
   async () => {
     await writes(50)
     await nodes.processes[AWAY]!.end()
@@ -161,7 +165,7 @@ it(
           )
       )
     )
-    // What a process has in memory of the log reaches further back than its snapshot. After its next start it does not.
+    // A process keeps log entries from before its snapshot in memory. A restart drops them.
     for (const node of others) {
       while (snapshotEnd(node) <= Math.max(...before)) await new Promise((next) => setTimeout(next, 20))
       await nodes.processes[node]!.end("SIGTERM")

@@ -1,5 +1,5 @@
 /**
- * Disks that do not hold what the cluster remembers of them, on three real nodes: an old copy that was put back, and an empty one.
+ * Disks that do not match the cluster's record of them, on three real nodes: a restored old copy, and an empty disk.
  */
 import { cpSync, rmSync } from "node:fs"
 import { describeQuorum } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
@@ -18,7 +18,7 @@ let writer: Writer
 const stopped = new AbortController()
 let writing: Promise<void>
 
-/** Until so many more records are acknowledged. */
+/** Waits until `count` more records are acknowledged. */
 const writes = async (count: number): Promise<void> => {
   const due = writer.offsets.length + count
   while (writer.offsets.length < due) {
@@ -41,7 +41,7 @@ afterAll(async () => {
 }, PATIENCE_MS)
 
 describe("a node whose disk", { timeout: PATIENCE_MS }, () => {
-  it("is an old copy ends without a vote, harms nobody, and is filled when it is given an empty one", async () => {
+  it("is an old copy exits without voting, does not affect the others, and is rebuilt on an empty disk", async () => {
     const third = nodes.processes[THIRD]!
     const copy = `${third.dataDir}-copy`
     await writes(50)
@@ -53,7 +53,7 @@ describe("a node whose disk", { timeout: PATIENCE_MS }, () => {
     rmSync(third.dataDir, { recursive: true })
     cpSync(copy, third.dataDir, { recursive: true })
     await expect(third.start()).rejects.toThrow("The cluster rejected this node")
-    // It stays so, whatever its next start would claim to be.
+    // The node is rejected again at its next start.
     await expect(third.start()).rejects.toThrow("The cluster rejected this node")
     await writes(50)
     for (const { running } of nodes.processes.slice(0, THIRD)) expect(running).toBe(true)
@@ -65,7 +65,7 @@ describe("a node whose disk", { timeout: PATIENCE_MS }, () => {
     rmSync(copy, { recursive: true })
   })
 
-  it("was empty holds everything, and decides with one of the others", async () => {
+  it("was empty holds all records and forms a majority with one other node", async () => {
     const everybody = async () => (await ask(nodes.bootstrap, describeQuorum)).voters.length === nodes.processes.length
     while (!(await everybody())) await new Promise((next) => setTimeout(next, 50))
     await nodes.processes[0]!.end()

@@ -1,5 +1,5 @@
 /**
- * What a cluster of three real nodes tells Kafka clients: who leads now, who takes part, and that it does what an operator asks.
+ * A cluster of three real nodes as Kafka clients see it: current leaders, members, and admin requests.
  */
 
 import { writeFileSync } from "node:fs"
@@ -32,7 +32,7 @@ let cluster: DevCluster
 
 type Ask = <Req, Res>(api: Api<Req, Res>, request: Partially<Req>) => Promise<Res>
 
-/** Asks one node, over a connection that stays until the end. */
+/** Opens a connection to one node, which stays open until the tests end. */
 const connectionTo = async (node: number): Promise<Ask> => {
   const bootstrap = `127.0.0.1:${cluster.port + node - 1}`
   const connection = await Effect.gen(function* () {
@@ -78,7 +78,7 @@ afterAll(async () => {
 }, PATIENCE_MS)
 
 describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }, () => {
-  it("names the leader to whoever writes to another node (KIP-951)", async () => {
+  it("returns the current leader to a client that writes to another node (KIP-951)", async () => {
     const { topicId, leaderId, leaderEpoch } = await partition0()
     const other = leaderId === 1 ? 2 : 1
     const currentLeader = { leaderId, leaderEpoch }
@@ -106,7 +106,7 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
       const answer = await ask(node, FetchApi, { maxWaitMs: 500, minBytes: 1, sessionEpoch: -1, rackId, topics })
       return { ...answer.responses[0]!.partitions[0]!, nodeEndpoints: answer.nodeEndpoints }
     }
-    // The leader hears a moment later what a follower has on its disk.
+    // The leader learns a moment later which records a follower has on disk.
     await vi.waitFor(
       async () => {
         const sent = await read(leaderId, leaderEpoch)
@@ -123,7 +123,7 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
       },
       { timeout: PATIENCE_MS }
     )
-    // A client that takes part in an older epoch learns who leads now.
+    // A client with an older leader epoch learns the current leader.
     if (leaderEpoch > 0) {
       const currentLeader = { leaderId, leaderEpoch }
       expect(await read(other, leaderEpoch - 1)).toMatchObject({
@@ -134,7 +134,7 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
     }
   })
 
-  it("knows on every node what was changed on another one, at once", async () => {
+  it("shows a change made through one node on every other node immediately", async () => {
     const [first, second, third] = await Promise.all([1, 2, 3].map(connectionTo))
     const waits = { timeoutMs: 10_000 }
     for (let round = 0; round < ROUNDS; round++) {
@@ -157,7 +157,7 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
     }
   })
 
-  it("moves a partition with its records, and lets its preferred replica lead", async () => {
+  it("reassigns a partition with its records, and elects its preferred leader", async () => {
     const records = Array.from({ length: 500 }, (_, i) => `record ${i}`).join("\n")
     expect((await cluster.run("produce", TOPIC, "--file", fileWith(records))).code).toBe(0)
     const { replicaNodes, leaderId } = await partition0()
@@ -170,7 +170,7 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
     }
     await move(others)
     const { leaderId: moved } = await partitionWhere(({ leaderId: now }) => others.includes(now))
-    // Another node learns of the end a moment later.
+    // Another node learns a moment later that the reassignment has finished.
     await vi.waitFor(
       async () => expect(await ask(2, ListPartitionReassignmentsApi, { topics: null })).toMatchObject({ topics: [] }),
       { timeout: PATIENCE_MS }
@@ -180,15 +180,15 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
     const topicPartitions = [{ topic: TOPIC, partitions: [0] }]
     const elected = await ask(3, ElectLeadersApi, { electionType: 0, topicPartitions, timeoutMs: PATIENCE_MS })
     const { errorCode } = elected.replicaElectionResults[0]!.partitionResult[0]!
-    // The controller may have been quicker: it balances leaders by itself.
+    // The controller may have been faster, because it balances leaders automatically.
     expect([ErrorCode.NONE, ErrorCode.ELECTION_NOT_NEEDED]).toContain(errorCode)
     await partitionWhere(({ leaderId: now }) => now === wanted)
     expect((await cluster.run("consume", TOPIC)).stdout.trim()).toBe(records)
   })
 
-  it("describes the quorum of its metadata", async () => {
+  it("describes the metadata quorum", async () => {
     const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }]
-    // Whoever is asked: only the leader knows how far the others are.
+    // Every node must respond, although only the leader knows the progress of the others.
     for (const node of [1, 2, 3]) {
       const { highWatermark, currentVoters, observers } = (await ask(node, DescribeQuorumApi, { topics })).topics[0]!
         .partitions[0]!
@@ -199,7 +199,7 @@ describe("a cluster of three, as Kafka clients see it", { timeout: PATIENCE_MS }
     }
   })
 
-  it("does not forget a node that lives", async () => {
+  it("does not unregister a node that is up", async () => {
     const answer = await ask(1, UnregisterBrokerApi, { brokerId: 2 })
     expect(answer).toMatchObject({
       errorCode: ErrorCode.INVALID_REQUEST,

@@ -1,8 +1,10 @@
 /**
- * A cluster that grows from one node to three to five and shrinks to one again, while idempotent producers write without a pause (R42).
+ * A cluster that grows from one node to three to five and shrinks to one again, while idempotent producers write
+ * continuously.
  *
- * The first node begins alone, without peers, and keeps its data directory. Nobody is restarted when others come or go. What was
- * acknowledged lies in the end where it was acknowledged, once, though not one of the nodes that took it is left.
+ * The first node starts alone, without peers, and keeps its data directory. No node is restarted when other nodes join
+ * or leave. At the end, every acknowledged record must be at its offset exactly once, although none of the nodes that
+ * first stored it remains.
  */
 
 import { isDeepStrictEqual } from "node:util"
@@ -17,10 +19,12 @@ import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
 
 const NODES = 5
 const PARTITIONS = 3
-/** Of `__consumer_offsets`, which no command of this story names: it gets its replicas by itself. */
+/**
+ * The partitions of `__consumer_offsets`. No command here names that topic, because it gets its replicas automatically.
+ */
 const OFFSETS_PARTITIONS = 4
 const TOPIC = "orders"
-/** Records of each partition that a step of the story has to see acknowledged. */
+/** The number of records per partition that must be acknowledged in each step. */
 const RECORDS_A_STEP = 20
 
 interface Status {
@@ -44,7 +48,7 @@ beforeAll(async () => {
 })
 afterAll(() => Promise.all([...running.values()].map((node) => node.dispose())), PATIENCE_MS)
 
-/** Node `id`, started with the addresses of `peers`. */
+/** Starts node `id` with the addresses of `peers`. */
 const start = async (id: number, ...peers: ReadonlyArray<number>): Promise<void> => {
   const reached = peers.flatMap((peer) => ["--peer", `${peer}@127.0.0.1:${ports[NODES + peer - 1]}`])
   const node = new BrokerProcess(ports[id - 1]!, directories[id - 1]!, [
@@ -69,7 +73,7 @@ const run = async (...args: ReadonlyArray<string>): Promise<string> => {
 
 const cluster = (...args: ReadonlyArray<string>): Promise<string> => run("cluster", ...args, "--timeout", "120")
 
-/** When nothing moves any more, and each of these nodes has so many replicas. */
+/** Waits until no reassignment is running and each node has the given number of replicas. */
 const settled = async (replicas: Readonly<Record<number, number>>): Promise<void> => {
   const wanted = Object.entries(replicas).map(([node, count]) => ({ node: Number(node), alive: true, replicas: count }))
   while (true) {
@@ -81,7 +85,7 @@ const settled = async (replicas: Readonly<Record<number, number>>): Promise<void
 }
 
 it(
-  "loses nothing and needs no restart of those who are there",
+  "grows and shrinks without losing a record or restarting its members",
   async () => {
     const all = PARTITIONS + OFFSETS_PARTITIONS
     await start(1)
@@ -110,7 +114,7 @@ it(
     await flows()
     await run("consume", TOPIC, "--group", "early", "--count", "1")
 
-    // The one restart: a node on its own listens for nobody.
+    // The only restart: a standalone node has no peer port.
     expect(await running.get(1)!.end("SIGTERM")).toBe(0)
     await start(1, 1)
     for (const id of [2, 3]) {
@@ -120,13 +124,13 @@ it(
     await settled({ 1: all, 2: all, 3: all })
     await flows()
 
-    // These two know only one of those who came later.
+    // These two nodes know only a node that joined later.
     await Promise.all([start(4, 4, 3), cluster("add-node", "4")])
     await Promise.all([start(5, 5, 3), cluster("add-node", "5", "--spread")])
     await flows()
 
     for (const id of [1, 2]) {
-      // The hardest one to part with.
+      // Removes the node while it is the leader, which is the hardest case.
       await cluster("transfer-leadership", String(id))
       await cluster("remove-node", String(id))
       expect(await running.get(id)!.ended).toBe(1)
@@ -149,7 +153,7 @@ it(
     for (const [partition, { offsets }] of writers.entries()) {
       const values = await readPartition(`127.0.0.1:${ports[4]}`, TOPIC, partition)
       const places = new Map(values.map((value, offset) => [value, offset]))
-      // Nothing twice; the last one may be there without having been acknowledged.
+      // No duplicates. The last record may be in the log without an acknowledgment.
       expect(places.size).toBe(values.length)
       expect(values.length - offsets.length).toBeLessThanOrEqual(1)
       expect(offsets.map((_, i) => places.get(`${partition}:${i}`))).toEqual(offsets)

@@ -15,7 +15,7 @@ const admin = (node: number, path: string) =>
 const text = async (node: number, path: string) => (await admin(node, path)).text()
 
 it(
-  "names a node that is cut off, and the topic that rejects writes, in every health check",
+  "reports an isolated node, and the topic that rejects writes, in every health check",
   async () => {
     const created = await cluster.run("topic", "create", "strict", "--replication-factor", "3")
     expect(created.stderr).toBe("")

@@ -1,5 +1,5 @@
 /**
- * What three real nodes promise while they start, take records, die and come back (R18, R19, R25, R26, R28, R29).
+ * The guarantees of three real nodes as they start, accept records, crash and restart.
  *
  * `test/simulation/server/latency.test.ts` checks their latency in virtual time; `npm run bench:failover` measures it.
  */
@@ -24,7 +24,7 @@ beforeAll(async () => {
 }, PATIENCE_MS)
 afterAll(() => nodes.dispose(), PATIENCE_MS)
 
-/** All that the metadata log says of topics: their ids, replicas and own settings. */
+/** Returns the metadata of all topics: ids, replicas and configs. */
 const topicsOf = (bootstrap: string) =>
   ask(bootstrap, (client) =>
     Effect.gen(function* () {
@@ -66,7 +66,7 @@ const fill = (topic: string, count: number, batch: number): Promise<void> =>
   )
 
 describe("three nodes", { timeout: PATIENCE_MS }, () => {
-  it("R18: elect one leader, on whom all agree, and know each other", async () => {
+  it("agree on one controller and know each other", async () => {
     const { clusterId } = await whole(nodes.bootstrap, PATIENCE_MS)
     const views = await Promise.all(nodes.bootstraps.map((bootstrap) => statusOf(bootstrap)))
     expect(new Set(views.map(({ controller }) => controller)).size).toBe(1)
@@ -96,12 +96,12 @@ describe("three nodes", { timeout: PATIENCE_MS }, () => {
     await expect.poll(stored).toEqual(["-1", "0", "1"])
   })
 
-  it.each([1_000, 1_000_000])("R26: hold each of %i records once, read back from each leader", async (count) => {
+  it.each([1_000, 1_000_000])("hold each of %i records once, read back from each leader", async (count) => {
     const topic = `records-${count}`
     await makeTopic(nodes, topic, NODES)
     await balanced(nodes.bootstrap, PATIENCE_MS)
     await fill(topic, count, 5_000)
-    // A node that stood still under this load has lost what it led.
+    // A node that stalled under this load has lost its leaderships.
     const { partitions } = await balanced(nodes.bootstrap, PATIENCE_MS)
     const leaders = partitions.filter((one) => one.topic === topic).map(({ leader }) => leader)
     expect(new Set(leaders).size).toBe(NODES)
@@ -112,7 +112,7 @@ describe("three nodes", { timeout: PATIENCE_MS }, () => {
     }
   })
 
-  it("R19: know after any death what they knew before, and R26: hold the same bytes", async () => {
+  it("keep their metadata after any crash, and hold the same bytes", async () => {
     const before = await topicsOf(nodes.bootstrap)
     expect(before.length).toBeGreaterThan(2)
     const { controller } = await statusOf(nodes.bootstrap)
@@ -121,7 +121,7 @@ describe("three nodes", { timeout: PATIENCE_MS }, () => {
     await nodes.processes[controller - 1]!.start()
     await Promise.all(nodes.processes.map((node) => node.end("SIGKILL")))
     await nodes.start()
-    // Leaders that move back write markers: their disks are equal when they no longer do.
+    // Leaders that move back write epoch start records, so the disks are equal only after that has finished.
     const { clusterId } = await balanced(nodes.bootstrap, PATIENCE_MS)
     for (const bootstrap of nodes.bootstraps) expect(await topicsOf(bootstrap)).toEqual(before)
     await Promise.all(nodes.processes.map((node) => node.end("SIGKILL")))

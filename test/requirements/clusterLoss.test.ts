@@ -1,6 +1,7 @@
 /**
- * A disk, and then a machine, that never comes back, under topics that have two replicas. Nobody may decide alone about such a partition,
- * until it is known that the other one is lost: by the node's new disk, or by an operator. Then it goes on, with everything.
+ * The permanent loss of a disk, and then of a node, for topics with two replicas. The remaining replica must not act
+ * alone until the loss is confirmed, by the node's new disk or by an operator. Then the partition continues with all
+ * its records.
  */
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
@@ -10,7 +11,7 @@ import { readPartition } from "../durability/readPartition.ts"
 import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
 
 const TOPIC = "orders"
-/** With each pair of nodes, and each of them leads one. */
+/** One partition per pair of nodes. Each node leads one. */
 const PARTITIONS = 3
 const LOST = 2
 
@@ -22,7 +23,7 @@ beforeAll(async () => {
 afterAll(() => nodes.dispose(), PATIENCE_MS)
 
 it(
-  "a node's disk is lost, then the node: what it shared with others goes on without a loss",
+  "partitions lose no records when a node's disk, and then the node, is lost",
   async () => {
     await ask(nodes.bootstrap, (client) =>
       createTopic(client, { name: TOPIC, partitions: PARTITIONS, replicationFactor: 2, configs: new Map() })

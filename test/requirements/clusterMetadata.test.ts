@@ -46,7 +46,7 @@ const replicasCreated = async (): Promise<number> => {
   return pages.reduce((sum, page) => sum + Number(/^chronik_replicas_created_total (\d+)/m.exec(page)?.[1]), 0)
 }
 
-it("R9, R43: each replica of a new topic is created once, and the steps show in metric, log and trace", async () => {
+it("each replica of a new topic is created once, and the steps appear in metrics, logs and traces", async () => {
   await setLevel("DEBUG")
   await admins[0]!.createTopic({ topic: "steps", partitions: 5, replicationFactor: 2 })
   await expect.poll(replicasCreated, PATIENT).toBe(10)
@@ -58,7 +58,7 @@ it("R9, R43: each replica of a new topic is created once, and the steps show in 
   expect(trace!.spans.map(({ name }) => name)).toEqual(expect.arrayContaining(["decide", "commit", "start"]))
 })
 
-it("R16: the banner warns of metadata.acks=leader", () => {
+it("the banner warns about metadata.acks=leader", () => {
   expect(lines(/metadata\.acks=leader: a failover may lose/g)).toBe(NODES)
 })
 
@@ -68,7 +68,7 @@ const RATE = "leader.replication.throttled.rate"
 const setRate = (bootstrap: string, value: string) =>
   ask(bootstrap, (client) => alterConfigs(client, ALL, [{ _tag: "Set", name: RATE, value }]))
 
-it("R16, R17: what is written through one node is read at once on each, though it was answered early", async () => {
+it("a change made through one node is immediately readable on every node, despite the early response", async () => {
   let rate = 1_000_000
   for (const writer of nodes.bootstraps) {
     for (const reader of nodes.bootstraps) {
@@ -80,11 +80,11 @@ it("R16, R17: what is written through one node is read at once on each, though i
   }
 })
 
-it("R41: a throttle that is no number is refused", async () => {
+it("a throttle that is not a number is rejected", async () => {
   await expect(setRate(nodes.bootstrap, "fast")).rejects.toThrow(`Invalid value fast for configuration ${RATE}`)
 })
 
-it("R41: a move is no faster than its throttle", async () => {
+it("a reassignment is no faster than its throttle", async () => {
   const admin = admins[0]!
   const topic = "moved"
   await admin.createTopic({ topic, partitions: 1, replicationFactor: 1 })
@@ -94,11 +94,11 @@ it("R41: a move is no faster than its throttle", async () => {
   const since = performance.now()
   expect(await admin.reassign({ topic, replicas: [leader, (leader % NODES) + 1] })).toEqual([])
   await whole(nodes.bootstrap, PATIENCE_MS)
-  // 5 MB, less the burst and the last piece.
+  // 5 MB, minus the burst and the last chunk.
   expect(performance.now() - since).toBeGreaterThan(3_000)
 })
 
-it("R5, R13: without a majority a creation times out, and queries are still answered", async () => {
+it("without a majority, topic creation times out but queries still succeed", async () => {
   await whole(nodes.bootstrap, PATIENCE_MS)
   await admins[0]!.createTopic({ topic: "known", partitions: 1, replicationFactor: NODES })
   await Promise.all(nodes.processes.slice(1).map((node) => node.end("SIGKILL")))

@@ -1,6 +1,6 @@
 /**
- * Who does not belong to a cluster is kept out of it, and both sides say why in one sentence: another secret, another cluster, a node id
- * that is taken, a node that nobody has added, another version.
+ * A cluster rejects foreign nodes, and both sides log the reason: a different secret, a different cluster, a duplicate
+ * node id, a node that was not added, or a different protocol version.
  */
 import { once } from "node:events"
 import { writeFileSync } from "node:fs"
@@ -17,7 +17,7 @@ let member: BrokerProcess
 let memberPort: number
 let secrets: string
 
-/** A node that is started with the address of the member, and its own. */
+/** Creates a node that has its own address and the member's address as peers. */
 const node = async (id: number, secret: string, ownPort?: number): Promise<BrokerProcess> => {
   const port = ownPort ?? (await freePort())
   const others = id === MEMBER ? [] : ["--peer", `${MEMBER}@127.0.0.1:${memberPort}`]
@@ -49,24 +49,24 @@ const says = async (one: BrokerProcess, sentence: string): Promise<void> => {
   while (!one.output.includes(sentence)) await new Promise((next) => setTimeout(next, 20))
 }
 
-/** It never serves: its start goes on until the test ends it. */
+/** Starts a node that must never serve. Its start stays pending until the test stops it. */
 const begin = (one: BrokerProcess): BrokerProcess => {
   one.start().then(
-    () => expect.unreachable("a stranger must not serve"),
+    () => expect.unreachable("a foreign node must not serve"),
     () => {}
   )
   return one
 }
 
-/** Node `id` as the first of a cluster is started: with its own address, and those of `others`. */
+/** Creates node `id` as the first node of a cluster, with its own address and `others` as peers. */
 const first = async (id: number, port: number, dataDir: string, ...others: ReadonlyArray<string>) =>
   new BrokerProcess(await freePort(), dataDir, [
     ...["--node-id", `${id}`, "--peer", `${id}@127.0.0.1:${port}`, ...others.flatMap((peer) => ["--peer", peer])],
     ...["--cluster-secret-file", join(secrets, "ours")]
   ])
 
-describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
-  it("who has another secret", async () => {
+describe("a cluster rejects", { timeout: PATIENCE_MS }, () => {
+  it("a node with a different secret", async () => {
     stranger = begin(await node(2, "theirs"))
     const sentence = "The cluster secrets of node"
     await Promise.all([says(stranger, sentence), says(member, sentence)])
@@ -77,16 +77,16 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
     const alone = await first(3, port, temporaryDirectory())
     await alone.start()
     await alone.end("SIGTERM")
-    // It goes on as the cluster that it is, and tells that the other one is none of its nodes.
+    // It keeps serving as its own cluster, and logs that the other node belongs to a different cluster.
     stranger = await first(3, port, alone.dataDir, `${MEMBER}@127.0.0.1:${memberPort}`)
     await stranger.start()
     await Promise.all([says(stranger, "belongs to cluster"), says(member, "Node 3 belongs to cluster")])
   })
 
-  it("a second node with the id of one that lives", async () => {
+  it("a second node with the id of a running node", async () => {
     const second = await node(2, "ours")
     try {
-      // No voter: the first one goes on without it.
+      // An observer, so that the first node does not depend on it.
       const adding = commandLine(member.bootstrap, ["cluster", "add-node", "2", "--observer", "--timeout", "200"])
       await second.start()
       expect(await adding).toMatchObject({ code: 0, stderr: "" })
@@ -99,7 +99,7 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
     }
   })
 
-  it("a second cluster, which an empty node that knows nobody would begin where it is missed", async () => {
+  it("an empty node that would create a second cluster at a member's address", async () => {
     const [port, missed] = [await freePort(), await freePort()]
     const alone = await first(6, port, temporaryDirectory())
     await alone.start()
@@ -116,7 +116,7 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
     }
   })
 
-  it("a member that comes back at another address than the others were told, and says why it waits", async () => {
+  it("a member that restarts at an address unknown to the others, and logs why it waits", async () => {
     const [port, old] = [await freePort(), await freePort()]
     const other = await first(8, port, temporaryDirectory(), `9@127.0.0.1:${old}`)
     const moved = await first(9, old, temporaryDirectory(), `8@127.0.0.1:${port}`)
@@ -132,7 +132,7 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
     }
   })
 
-  it("a node that nobody has added", async () => {
+  it("a node that was not added", async () => {
     stranger = begin(await node(4, "ours"))
     await Promise.all([
       says(stranger, 'Node 4 is not a member of the cluster yet. To add it, run "chronik-effect cluster add-node 4".'),
@@ -140,7 +140,7 @@ describe("a cluster keeps out", { timeout: PATIENCE_MS }, () => {
     ])
   })
 
-  it("a node of another version", async () => {
+  it("a node with a different protocol version", async () => {
     const identity = { node: 5, directoryId: "d", clusterId: null, holdsMetadata: false }
     const claims = { ...claimsWith(identity, new Uint8Array(16)), version: 99 }
     const socket = connect(memberPort, "127.0.0.1")

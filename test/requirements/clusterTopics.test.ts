@@ -1,6 +1,7 @@
 /**
- * A new topic on three real nodes (R10): whoever is told that it is there can produce to it at once, whichever node made it and whichever
- * leads it. One attempt each: an error code of a partition that does not serve yet fails the test.
+ * Topic creation on three real nodes. After a successful response, a client can produce immediately, whichever node
+ * created the topic and whichever leads it. There are no retries: any error from a partition that is not ready fails
+ * the test.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -28,7 +29,7 @@ const oneRecord = (): Uint8Array => {
 }
 
 it(
-  "is served by its leaders when its creation is answered, 1,000 times",
+  "a new topic is served by its leaders as soon as its creation returns, 1,000 times",
   async () => {
     await Effect.gen(function* () {
       const client = yield* makeKafkaClient({ bootstrap: cluster.bootstrap, timeoutMs: PATIENCE_MS })
@@ -41,7 +42,7 @@ it(
         const topics = [{ name, numPartitions: NODES, replicationFactor: NODES }]
         const made = yield* nodes[i % NODES]!.request(CreateTopicsApi, { topics, timeoutMs: 10_000 })
         expect(made.topics[0]).toMatchObject({ errorCode: ErrorCode.NONE, errorMessage: null })
-        // Another node is asked where the leaders are, and may not know the topic yet.
+        // Requests the leaders from another node, which may not know the topic yet.
         const other = nodes[(i + 1) % NODES]!
         const told = yield* other.request(MetadataApi, { topics: [{ name }], allowAutoTopicCreation: false })
         const { topicId, partitions } = told.topics[0]!

@@ -1,6 +1,6 @@
 /**
- * Configs that are changed while the node runs: what inherits from the broker follows at once, what has a value of its own does
- * not, and a restart keeps what was set.
+ * Dynamic config changes. Topics that inherit a broker value follow it immediately, topics with their own value do not,
+ * and changes survive a restart.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
@@ -62,7 +62,7 @@ it("message.max.bytes, log.cleanup.policy and log.retention.ms of the broker rea
   expect(await code(own, withoutKey())).toBe(ErrorCode.NONE)
   expect(settingsOf(node, own).retentionMs).toBe(1_000_000)
 
-  // This broker's own value goes before that of all brokers.
+  // The per-broker value overrides the cluster-wide default.
   await alter(peer, "1", { "message.max.bytes": "200000" })
   expect(await code(inherits, large())).toBe(ErrorCode.NONE)
 
@@ -73,7 +73,7 @@ it("message.max.bytes, log.cleanup.policy and log.retention.ms of the broker rea
   expect(settingsOf(node, inherits).retentionMs).toBe(7 * 24 * 3_600_000)
 })
 
-it("max.connections holds for the next connection", async () => {
+it("max.connections applies to the next connection", async () => {
   await using node = await openNode()
   using peer = await Peer.connect(node.port)
   await alter(peer, "", { "max.connections": "1" })
@@ -84,7 +84,7 @@ it("max.connections holds for the next connection", async () => {
   await alter(served, "", { "max.connections": null })
 })
 
-it("what was set is in force after a restart, for topics, brokers, groups and client metrics", async () => {
+it("configs of topics, brokers, groups and client metrics still apply after a restart", async () => {
   const dataDir = temporaryDirectory()
   const described = async (port: number) => {
     using peer = await Peer.connect(port)

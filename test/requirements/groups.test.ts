@@ -1,6 +1,6 @@
 /**
- * Groups as their users see them: the first record arrives, and members of both protocols share a group while its
- * processes are replaced one by one.
+ * Consumer groups as users see them: the first record arrives, and members of both protocols share a group during a
+ * rolling upgrade.
  */
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { Kafka, logLevel } from "kafkajs"
@@ -30,7 +30,7 @@ afterAll(() => node[Symbol.asyncDispose]())
 test.each(["kafkajs", "platformatic", "platformatic, consumer protocol"] as const)(
   "the first record after subscribe: %s with its default settings",
   async (client) => {
-    // NaN: the stream ended without a record.
+    // NaN means that the stream ended without a record.
     expect(await firstRecord(target, client, 1)).not.toContain(Number.NaN)
   }
 )

@@ -1,5 +1,5 @@
 /**
- * What a replica holds is right, however long it was away: three real nodes, one of which misses something and then leads.
+ * A replica is correct however long it was down. One of three real nodes misses writes and then becomes the leader.
  */
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -23,7 +23,7 @@ const produce = async (
   await ok("produce", topic, "--json", "--file", path)
 }
 
-/** The newest value of each key, as a reader finds it who begins at the start. */
+/** Returns the newest value of each key, as read from the start of the topic. */
 const table = async (topic: string): Promise<Readonly<Record<string, string | null>>> => {
   const lines = (await ok("consume", topic, "--json")).split("\n").filter((line) => line !== "")
   return Object.fromEntries(lines.map((line) => JSON.parse(line)).map(({ key, value }) => [key, value]))
@@ -34,8 +34,8 @@ beforeAll(async () => {
 }, PATIENCE_MS)
 afterAll(() => cluster.dispose(), PATIENCE_MS)
 
-describe("a replica that was away", { timeout: PATIENCE_MS }, () => {
-  it("brings back no key whose tombstone is gone elsewhere", async () => {
+describe("a replica that was down", { timeout: PATIENCE_MS }, () => {
+  it("does not resurrect a key whose tombstone was removed elsewhere", async () => {
     await ok("config", "alter", "broker", "--set", "log.cleaner.backoff.ms=100")
     const compacted = [
       "cleanup.policy=compact",
@@ -44,7 +44,7 @@ describe("a replica that was away", { timeout: PATIENCE_MS }, () => {
       "segment.ms=100"
     ]
     const configs = compacted.flatMap((config) => ["--config", config])
-    // Of the second topic the node that goes away has no replica: there the tombstone may go at once.
+    // The node that goes down has no replica of the second topic, so that topic's tombstone can be removed immediately.
     for (const topic of ["watched", "control"]) await ok("topic", "create", topic, ...configs)
     await ok("cluster", "reassign", "watched", "--replicas", "1,2,3")
     await ok("cluster", "reassign", "control", "--replicas", "1,2")
@@ -54,11 +54,11 @@ describe("a replica that was away", { timeout: PATIENCE_MS }, () => {
     }
     await toBoth("deleted", "old")
     await cluster.statusWhere(({ moves, behind }) => moves.length + behind.length === 0)
-    // One node leads both, so that its cleaner comes by both.
+    // One node leads both topics, so the same cleaner processes both.
     await ok("cluster", "rebalance")
     await cluster.order("kill", 3)
     await toBoth("deleted", null)
-    // A segment is complete when the next one has begun.
+    // A segment is closed only when the next segment starts.
     let i = 0
     await vi.waitFor(
       async () => {

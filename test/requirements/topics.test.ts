@@ -27,14 +27,14 @@ const oneRecord = (): Uint8Array => {
 }
 
 describe("topic creation", () => {
-  it("R10: produce right after the answer, 1,000 times, never meets a partition that does not serve", async () => {
+  it("a produce request right after the response always succeeds, 1,000 times", async () => {
     await run(
       Effect.gen(function* () {
         const kafka = yield* client
         const connection = yield* kafka.dedicated({ host: broker.host, port: broker.port })
         const batch = oneRecord()
         for (let i = 0; i < 1_000; i++) {
-          const name = `r10-${i}`
+          const name = `created-${i}`
           yield* createTopic(kafka, { name, partitions: 2 })
           const { topicId } = yield* kafka.topic(name)
           // One attempt, no retry: any error code fails the test.

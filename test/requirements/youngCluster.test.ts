@@ -1,6 +1,6 @@
 /**
- * A cluster whose third node is away before anybody has used it: topics with a replica on each node, that of the consumer groups
- * among them, are made all the same, and the node has its share when it is back.
+ * A new cluster whose third node goes down before first use. Topics with a replica on each node, including the offsets
+ * topic, can still be created, and the node gets its replicas when it recovers.
  */
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -13,8 +13,8 @@ beforeAll(async () => {
 }, PATIENCE_MS)
 afterAll(() => cluster.dispose(), PATIENCE_MS)
 
-describe("a young cluster with a node that is away", { timeout: PATIENCE_MS }, () => {
-  it("makes topics of three replicas and starts its first consumer group", async () => {
+describe("a new cluster with a node that is down", { timeout: PATIENCE_MS }, () => {
+  it("creates topics with three replicas and starts its first consumer group", async () => {
     expect((await cluster.order("kill", 3)).code).toBe(0)
     await cluster.statusWhere(({ nodes }) => nodes.some(({ node, alive }) => node === 3 && !alive))
     const records = Array.from({ length: 200 }, (_, i) => `record ${i}`).join("\n")

@@ -1,4 +1,4 @@
-/** Three nodes that speak TLS to each other and to their clients, who log in: and the admin port, which asks all of them. */
+/** Three nodes with TLS between nodes and SASL_SSL for clients, and the admin port, which queries all nodes. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -57,13 +57,13 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-it("lets nodes speak TLS to each other, with certificates on both sides", async () => {
+it("uses mutual TLS between nodes", async () => {
   const ask = (shown: object) =>
     new Promise<string>((resolve) => {
       const socket = connectTls({ host: "127.0.0.1", port: ports[0]!, ca, ...shown })
       socket.on("error", (error) => resolve(error.message))
       socket.on("end", () => resolve("ended"))
-      // What is no greeting of a node ends the connection; who shows no certificate does not get so far.
+      // Anything but a peer handshake closes the connection. A client without a certificate fails earlier.
       socket.on("secureConnect", () => socket.write("GET / HTTP/1.1\r\n\r\n"))
     })
   const node = readFileSync(join(directory, "node.pem"), "utf8")
@@ -71,7 +71,7 @@ it("lets nodes speak TLS to each other, with certificates on both sides", async 
   expect(await ask({ cert: node, key: node })).toBe("ended")
 })
 
-it("tells on every node how far the quorum's members are, which its leader knows", async () => {
+it("reports the voters' progress on every node, although only the leader knows it", async () => {
   const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }]
   for (const { bootstrap } of nodes) {
     const [host, port] = bootstrap.split(":") as [string, string]
@@ -92,7 +92,7 @@ it("tells on every node how far the quorum's members are, which its leader knows
   }
 })
 
-/** At the admin port of each node, which asks the others over new connections. */
+/** Reads the records through each node's admin port, which queries the other nodes over new connections. */
 const expectRecordsEverywhere = async () => {
   for (const { report } of nodes) {
     const operators = connectAdmin({ address: `127.0.0.1:${report.admin!.port}` })
@@ -102,7 +102,7 @@ const expectRecordsEverywhere = async () => {
   }
 }
 
-it("takes records of clients that log in, and shows them at the admin port of a node that has none", async () => {
+it("accepts records from authenticated clients, and serves them on the admin port of a node without a replica", async () => {
   const kafka = new Kafka({
     brokers: [nodes[0]!.bootstrap],
     ssl: { ca },
@@ -119,7 +119,7 @@ it("takes records of clients that log in, and shows them at the admin port of a 
   await expectRecordsEverywhere()
 })
 
-/** Completes when the node shows a certificate of the authority to its clients. */
+/** Resolves when the node presents a certificate signed by the current CA. */
 const shownBy = async ({ bootstrap }: RunningNode) => {
   const port = Number(bootstrap.split(":")[1])
   const isShown = () =>
@@ -132,7 +132,7 @@ const shownBy = async ({ bootstrap }: RunningNode) => {
   await vi.waitFor(async () => expect(await isShown()).toBe(true), { timeout: 10_000 })
 }
 
-it("asks the other nodes by new certificates, too, when all have those of another authority", async () => {
+it("still queries the other nodes after all certificates are replaced with those of another CA", async () => {
   ca = await certificates(30, "")
   await Promise.all(nodes.map(shownBy))
   await expectRecordsEverywhere()

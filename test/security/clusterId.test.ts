@@ -1,4 +1,4 @@
-/** A configured cluster id: clients see it, and neither a node nor a data directory with another id gets into the cluster. */
+/** A configured cluster id: clients see it, and a node or data directory with a different id cannot join. */
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -33,7 +33,7 @@ const valuesOf = (
   peers: ports?.map((port, i) => ({ node: i + 1, host: "127.0.0.1", port }))
 })
 
-/** The ids that clients see. Stops the nodes. */
+/** Returns the cluster ids that clients see, and stops the nodes. */
 async function idsOf(...starts: ReadonlyArray<Promise<RunningNode>>) {
   const nodes = await Promise.all(starts)
   const ask = ({ bootstrap }: RunningNode) =>
@@ -53,7 +53,7 @@ it("a single node keeps its id, and rejects another one", async () => {
   expect(await idsOf(start())).toEqual(["shop"])
 })
 
-it("a cluster takes the id of one founder, and its directories reject another one", async () => {
+it("a new cluster adopts the id configured on one node, and its directories reject another id", async () => {
   const ports = [await freePort(), await freePort()]
   const start = (node: number, id?: string) => startCluster(valuesOf("pair", node, id, ports))
   expect(await idsOf(start(1), start(2, "shop"))).toEqual(["shop", "shop"])

@@ -1,6 +1,6 @@
 /**
- * One broker with two addresses, as in a container: who comes by the one is never sent to the other. And two brokers with one, as behind a
- * load balancer, which no client can use.
+ * One broker with two listeners, as in a container: a client of one listener is never sent to the other. Also two
+ * brokers that advertise one address, as behind a load balancer, which no client can use.
  */
 import { execFile, spawnSync } from "node:child_process"
 import { readFileSync } from "node:fs"
@@ -29,7 +29,7 @@ beforeAll(async () => {
 })
 afterAll(() => broker.close())
 
-/** What the cluster says of itself, and records on their way through it. */
+/** Returns the advertised brokers, and a record produced and consumed through `address`. */
 const visit = async (address: string) => {
   const kafka = new Kafka({ brokers: [address], logLevel: logLevel.NOTHING })
   const admin = kafka.admin()
@@ -51,7 +51,7 @@ const visit = async (address: string) => {
 }
 
 describe("a broker with two listeners", () => {
-  it("tells each client the address of the listener that it has come by", async () => {
+  it("advertises the listener that each client connected to", async () => {
     const [inside, outside] = broker.listeners
     expect([inside!.name, outside!.name]).toEqual(["INSIDE", "OUTSIDE"])
     expect(inside!.bootstrap).toMatch(/^127\.0\.0\.1:/)
@@ -61,7 +61,7 @@ describe("a broker with two listeners", () => {
     }
   })
 
-  it.skipIf(kcatIsMissing)("tells it to librdkafka, too", async () => {
+  it.skipIf(kcatIsMissing)("advertises it to librdkafka too", async () => {
     for (const { bootstrap } of broker.listeners) {
       const { stdout } = await promisify(execFile)("kcat", ["-b", bootstrap, "-L"], { timeout: 20_000 })
       expect(stdout).toContain(`broker 1 at ${bootstrap}`)
@@ -69,7 +69,7 @@ describe("a broker with two listeners", () => {
   })
 })
 
-it("doctor finds two brokers that send their clients to one address", async () => {
+it("doctor detects two brokers that advertise the same address", async () => {
   const [kafkaPort, ...ports] = [await freePort(), await freePort(), await freePort()]
   const peers = ports.map((port, i) => ({ node: i + 1, host: "127.0.0.1", port }))
   const advertised = { host: "127.0.0.1", port: kafkaPort! }
@@ -91,7 +91,7 @@ it("doctor finds two brokers that send their clients to one address", async () =
 it.each([
   ["Compose", ["kafka:9092", "localhost:29092"]],
   ["Kubernetes", ["kafka:9092", "machine.example.com:30092"]]
-])("the listeners of the example for %s tell the addresses that it promises", async (title, promised) => {
+])("the listeners of the %s example advertise the documented addresses", async (title, promised) => {
   const page = readFileSync(new URL("../../docs/listeners.md", import.meta.url), "utf8")
   const example = page.split("\n## ").find((section) => section.startsWith(title))!
   const host = "127.0.0.1"
@@ -102,7 +102,7 @@ it.each([
   const node = new BrokerProcess(ports[0]!, temporaryDirectory(), flags, undefined, false)
   onTestFinished(() => node.dispose())
   await node.start()
-  // No whole client: it would go to the addresses that it is told.
+  // Uses plain connections, because a full client would connect to the advertised addresses.
   const told = Effect.forEach(ports, (port) =>
     connect({ host, port, clientId: "test", timeoutMs: 10_000 }).pipe(
       Effect.flatMap((connection) => connection.request(MetadataApi, { topics: [] })),

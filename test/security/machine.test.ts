@@ -1,4 +1,7 @@
-/** What other users and processes of the broker's machine can reach: the admin port, the data directory, the compile cache. */
+/**
+ * Isolation from other users and processes on the broker's host: the admin port, the data directory and the compile
+ * cache.
+ */
 import { spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import * as fs from "node:fs"
@@ -56,14 +59,14 @@ describe("a node with an authorizer and no --admin-key-file", () => {
   })
   afterAll(() => broker.end())
 
-  it("requires its generated key for calls, and not for probes, metrics or the console's page", async () => {
+  it("requires its generated token for API calls, but not for probes, metrics or the console page", async () => {
     const paths = ["/api/Topics", "/rpc", "/health", "/ready", "/metrics", "/"]
     expect(await Promise.all(paths.map((path) => statusOf(path)))).toEqual([401, 401, 200, 200, 200, 200])
     expect(await statusOf("/api/Topics", "wrong")).toBe(401)
     expect(await statusOf("/api/Topics", fs.readFileSync(keyFile, "utf8").trim())).toBe(200)
   })
 
-  it("keeps the key and the data from other users", () => {
+  it("hides the token and the data from other users", () => {
     expect([modeOf(keyFile), modeOf(broker.dataDir), modeOf(join(broker.dataDir, "wal")) & 0o007]).toEqual([
       0o600, 0o700, 0
     ])
@@ -93,7 +96,7 @@ describe("a node with an authorizer and no --admin-key-file", () => {
   })
 })
 
-it("keeps the stored admin key across starts, and closes its permissions again", () => {
+it("keeps the stored admin token across starts, and restricts its permissions again", () => {
   const [dataDir, warnings] = [made("keys"), [] as Array<string>]
   const start = () => {
     generateKeys(dataDir, (sentence) => warnings.push(sentence)).onServing()
@@ -104,7 +107,7 @@ it("keeps the stored admin key across starts, and closes its permissions again",
   expect([start(), modeOf(join(dataDir, "admin.key")), warnings]).toEqual([first, 0o600, []])
 })
 
-it("sends no key to another process that has taken over the port of a killed node", async () => {
+it("sends no token to another process that has taken over the port of a killed node", async () => {
   const seen: Array<string | undefined> = []
   const other = createServer((request, response) => {
     seen.push(request.headers.authorization)
@@ -141,7 +144,7 @@ it.skipIf(process.platform === "win32")("uses a compile cache only in a folder t
 })
 
 it.runIf(isRoot)(
-  "user add, run by root, writes as the directory's owner and follows no link to a folder of root",
+  "user add, run by root, writes as the directory's owner and follows no link to a root-owned folder",
   async () => {
     const [data, ofRoot] = [made("owned"), made("of-root")]
     fs.chownSync(data, OTHER_UID, OTHER_UID)

@@ -1,4 +1,4 @@
-/** What the peer port gives to members, and withholds from other processes. */
+/** The peer port serves cluster members and rejects other processes. */
 import { once } from "node:events"
 import { connect, type Socket } from "node:net"
 import { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
@@ -33,7 +33,7 @@ beforeAll(async () => {
       peers: ports.map((port, i) => ({ node: i + 1, host: HOST, port })),
       clusterSecret: SECRET,
       admin: { host: HOST, port: 0, exactly: true, key: new TextEncoder().encode(`key-of-${nodeId}`) },
-      // No login exists on this listener, and anonymous clients may do nothing.
+      // This listener has no authentication, and anonymous clients have no permissions.
       listeners: [{ name: "CLIENTS", host: HOST, port: 0, protocol: "PLAINTEXT" }],
       broker: new Map([["authorizer.class.name", "standard"]])
     })
@@ -44,7 +44,7 @@ beforeAll(async () => {
 })
 afterAll(() => Promise.all(nodes.map((node) => node.close())))
 
-it("carries admin calls and traces between nodes that have different admin keys", async () => {
+it("forwards admin calls and traces between nodes that have different admin tokens", async () => {
   const admin = adminOf(1)
   await admin.createTopic({ topic: "orders", partitions: 2, replicationFactor: 1 })
   await admin.produce({ topic: "orders", records: [0, 1].map((partition) => ({ partition, value: "paid" })) })
@@ -54,7 +54,7 @@ it("carries admin calls and traces between nodes that have different admin keys"
   }, PATIENCE)
 })
 
-it("takes no write and opens no tunnel for a process that is not a member", async () => {
+it("accepts no write and opens no tunnel for a process that is not a member", async () => {
   const identity = () => ({ node: 99, directoryId: "AAAAAAAAAAAAAAAAAAAAAQ", clusterId: null, holdsMetadata: false })
   const outsider = Effect.gen(function* () {
     const peers = yield* Peers
@@ -75,7 +75,7 @@ it("takes no write and opens no tunnel for a process that is not a member", asyn
     for (const node of [1, 2]) {
       peers.send(node, "control", { _tag: "ForwardWrite", id: 1, command })
     }
-    // Messages are handled in order: a response to the knock shows that the write before it has arrived.
+    // Messages are handled in order, so a response to `Knock` shows that the earlier write has arrived.
     yield* Effect.promise(() =>
       vi.waitFor(() => {
         for (const node of [1, 2]) {

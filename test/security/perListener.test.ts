@@ -63,7 +63,10 @@ const connected = <A>(port: number, use: Use<A>) =>
 const ask = async <Req, Res>(port: number, api: Api<Req, Res>, request: Partially<Req>): Promise<Res> =>
   Effect.runPromise(await connected(port, (connection) => connection.request(api, request)))
 
-/** The serial number of the broker's certificate if it answers an ApiVersions request of this client; else undefined. */
+/**
+ * Returns the serial number of the broker's certificate, or undefined if the broker does not respond to this client's
+ * ApiVersions request.
+ */
 const servedBy = (port: number, client?: string) =>
   new Promise<string | undefined>((resolve) => {
     const own = client === undefined ? {} : { cert: read(client), key: read(client) }
@@ -95,7 +98,7 @@ beforeAll(async () => {
 })
 
 describe("each listener has its own", () => {
-  it("key store, trust store and demand for certificates", async () => {
+  it("key store, trust store and client authentication setting", async () => {
     await using broker = await startWith(
       { A: "SSL", B: "SSL", OPEN: "SSL", LOGIN: "SASL_SSL", BOTH: "SASL_SSL" },
       {
@@ -216,7 +219,7 @@ describe("each listener has its own", () => {
     ])
   })
 
-  it("limit of connections, beside the limit of an address", async () => {
+  it("connection limit, in addition to the per-address limit", async () => {
     await using broker = await startWith(
       { A: "PLAINTEXT", B: "PLAINTEXT" },
       {
@@ -244,7 +247,7 @@ describe("each listener has its own", () => {
     expect((await ask(broker.port, IncrementalAlterConfigsApi, { resources })).responses[0]!.errorCode).toBe(0)
     const metadata: Use<unknown> = (connection) => connection.request(MetadataApi, { topics: [] })
     const isServed = async (listener: string) => Exit.isSuccess(await connected(portOf(broker, listener), metadata))
-    // The second connection is delayed. Of two at once, one finds the queue full.
+    // The second connection is delayed. If two arrive at once, one finds the queue full.
     expect([await isServed("B"), await isServed("B")]).toEqual([true, true])
     await expect.poll(() => Promise.all([isServed("B"), isServed("B")]), { timeout: 10_000 }).toContain(false)
     expect(await Promise.all([isServed("A"), isServed("A")])).toEqual([true, true])
@@ -311,7 +314,7 @@ describe("the peer port, if the controller listener and the inter-broker listene
     )
   })
 
-  it("rejects a change at run time that it would not follow", async () => {
+  it("rejects a change at run time that would have no effect", async () => {
     const { checks } = await open(ownKey)
     const problems = (...listeners: ReadonlyArray<string>) =>
       checks.flatMap(
@@ -405,7 +408,7 @@ describe.skipIf(isMissing("openssl"))("stores", () => {
     issue("node", "sister", false, "rsa:2048")
   })
 
-  it("trust an intermediate authority alone, and a chain may come in any order", async () => {
+  it("can trust only an intermediate CA, and accept a chain in any order", async () => {
     const reversed = write("reversed.pem", read("root.crt") + read("sister.crt") + read("node.pem"))
     await using broker = await start({ "ssl.keystore.location": reversed, "ssl.truststore.location": path("team.crt") })
     expect(await accepts(broker.port, "ann.pem", "bob.pem")).toEqual([true, false])
@@ -419,7 +422,7 @@ describe.skipIf(isMissing("openssl"))("stores", () => {
     ["", "secret"],
     [" -legacy", "secret"],
     ["", "grüß"]
-  ])("in PKCS12%s with the password %s: the key store's authorities are not trusted", async (flags, password) => {
+  ])("in PKCS12%s with the password %s: the key store's CAs are not trusted", async (flags, password) => {
     run(`openssl pkcs12 -export${flags} -in node.pem -certfile root.crt -out node.jks -passout pass:${password}`)
     run(`openssl pkcs12 -export${flags} -nokeys -in team.crt -out trust.p12 -passout pass:${password}`)
     const keys = {
@@ -440,7 +443,7 @@ describe.skipIf(isMissing("openssl"))("stores", () => {
   })
 
   it.skipIf(isMissing("keytool")).each(["JKS", "PKCS12"])(
-    "in %s as keytool writes them, one file for both",
+    "in %s as keytool writes them, with one file as key store and trust store",
     async (type) => {
       const keyPassword = type === "JKS" ? "another" : "secret"
       run("openssl pkcs12 -export -in bob.pem -name own -out own.p12 -passout pass:secret")

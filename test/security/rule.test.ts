@@ -48,8 +48,8 @@ const settled = (source: { file?: string; text?: string; set?: ReadonlyArray<str
 const properties = (...lines: ReadonlyArray<string>) => settled({ file: "server.properties", text: lines.join("\n") })
 const messageOf = (run: () => unknown): string => String(Result.getOrThrow(Result.flip(Result.try(run))))
 
-describe("every broker config of Kafka", () => {
-  it("has a class", () => {
+describe("every Kafka broker config", () => {
+  it("is classified", () => {
     expect(KEYS).toHaveLength(360)
     expect([...ofClass("unknown"), ...ofClass("unknown", PREFIX)]).toEqual([])
     expect(ofClass("rejected")).toEqual(REJECTED)
@@ -57,12 +57,12 @@ describe("every broker config of Kafka", () => {
     expect(ofClass("obeyed").filter((key) => !BROKER_CONFIGS.has(key))).toEqual(["config.providers"])
   })
 
-  it("has a class with a listener's prefix", () => {
+  it("is classified with a listener prefix", () => {
     expect(ofClass("obeyed", PREFIX)).toEqual(PER_LISTENER)
     expect(ofClass("rejected", PREFIX)).toEqual([...REJECTED, ...NODE_WIDE].sort())
   })
 
-  it("that is rejected is named, with all others, whatever the source", async () => {
+  it("that is rejected is named in one error with all others, from any source", async () => {
     const names = [...ofClass("rejected"), ...ofClass("rejected", PREFIX).map((key) => PREFIX + key)].filter(
       // A server.properties file may form a cluster with these.
       (name) => !name.startsWith("controller.quorum.")
@@ -111,7 +111,7 @@ describe("every broker config of Kafka", () => {
   })
 })
 
-describe("settings together", () => {
+describe("combined settings", () => {
   const LISTENERS = "listeners=PLAINTEXT://:1,SASL_SSL://:2"
 
   it.each([
@@ -129,7 +129,7 @@ describe("settings together", () => {
     expect(() => properties(LISTENERS, line)).toThrow(expected)
   })
 
-  it("accept the usual lines of a secured Kafka", () => {
+  it("accept a typical secured Kafka configuration", () => {
     const { values } = properties(
       LISTENERS,
       ...words(`inter.broker.listener.name=SASL_SSL sasl.mechanism.inter.broker.protocol=PLAIN ssl.keystore.type=pkcs12
@@ -141,7 +141,7 @@ describe("settings together", () => {
     )
   })
 
-  it("warn that ssl.client.auth leaves SASL_SSL alone, but --tls-client-ca does not", () => {
+  it("warn that ssl.client.auth does not apply to SASL_SSL, unlike --tls-client-ca", () => {
     expect(properties(LISTENERS, "ssl.client.auth=required").warnings.join()).toContain(
       "does not apply to the SASL_SSL"
     )
@@ -149,7 +149,7 @@ describe("settings together", () => {
     expect(values.broker.get("listener.name.sasl_ssl.ssl.client.auth")).toBe("required")
   })
 
-  it("see a protection that a placeholder switches on, and keep a secret's placeholder for the start", () => {
+  it("detect a restriction that a placeholder enables, and leave a secret's placeholder unresolved until the start", () => {
     const text = [
       "config.providers=env",
       "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
@@ -161,7 +161,7 @@ describe("settings together", () => {
     expect([...values.broker.values()]).not.toContain("hunter2")
   })
 
-  it("do not leave a node with one role alone, or peers in plaintext that should speak TLS", () => {
+  it("reject a single node with one role, and plaintext peers if the inter-broker listener uses TLS", () => {
     expect(() => settled({ set: ["process.roles=broker"] })).toThrow("process.roles must be broker,controller")
     const broker = new Map([
       ["listeners", "SSL://:1"],

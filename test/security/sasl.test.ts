@@ -1,4 +1,4 @@
-/** Clients that log in: unmodified, on a listener with SASL. */
+/** Unmodified clients that authenticate on a SASL listener. */
 import { execFile, spawnSync } from "node:child_process"
 import { promisify } from "node:util"
 import { Admin } from "@platformatic/kafka"
@@ -47,30 +47,30 @@ const kcat = async (mechanism: string, password: string) => {
   return promisify(execFile)("kcat", ["-b", broker.bootstrap, "-L", "-m", "5", ...flags], { timeout: 20_000 })
 }
 
-describe.each(["plain", "scram-sha-256", "scram-sha-512"] as const)("a login by %s", (mechanism) => {
+describe.each(["plain", "scram-sha-256", "scram-sha-512"] as const)("%s authentication", (mechanism) => {
   const name = mechanism.toUpperCase() as "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512"
 
-  it("of kafkajs", async () => {
-    // A new object each time: kafkajs writes into it.
+  it("with kafkajs", async () => {
+    // A new object each time, because kafkajs mutates it.
     const by = (username: string, password: string) => kafkajs({ mechanism, username, password } as SASLOptions)
     expect(await by("alice", PASSWORD)).toBe(1)
     await expect(by("alice", "wrong")).rejects.toThrow("Authentication failed")
     await expect(by("nobody", PASSWORD)).rejects.toThrow("Authentication failed")
   })
 
-  it("of @platformatic/kafka", async () => {
+  it("with @platformatic/kafka", async () => {
     expect(await platformatic(name, PASSWORD)).toEqual([])
     await expect(platformatic(name, "wrong")).rejects.toThrow()
   })
 
-  it.skipIf(kcatIsMissing)("of librdkafka", async () => {
+  it.skipIf(kcatIsMissing)("with librdkafka", async () => {
     expect((await kcat(name, PASSWORD)).stdout).toContain("1 brokers")
     await expect(kcat(name, "wrong")).rejects.toThrow("Authentication failed")
   })
 })
 
-describe("without a login", () => {
-  it("nothing is answered", async () => {
+describe("without authentication", () => {
+  it("no request is served", async () => {
     await expect(kafkajs()).rejects.toThrow()
   })
 })

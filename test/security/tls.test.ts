@@ -1,4 +1,4 @@
-/** TLS with unmodified clients: who trusts whom, who is who by a certificate, and certificates that change while the broker runs. */
+/** TLS with unmodified clients: trust, principals from certificates, and certificate renewal while the broker runs. */
 import { execFile, spawnSync } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { get as httpGet } from "node:http"
@@ -22,7 +22,7 @@ const NAMES = ["localhost", "127.0.0.1"]
 const LISTENERS = "SSL://127.0.0.1:0,SASL_SSL://127.0.0.1:0"
 
 let directory: string
-/** `ca`, `broker`, `alice`; `other…` of another authority, `old…` that have expired. */
+/** The PEM files `ca`, `broker` and `alice`. `other…` are from another CA, and `old…` have expired. */
 const pem: Record<string, string> = {}
 const path = (name: string) => join(directory, `${name}.pem`)
 
@@ -79,7 +79,7 @@ const kafkajs = async (address: string, ssl: Shown | false, sasl?: SASLOptions) 
   }
 }
 
-/** Without the key that is in the same file. */
+/** Returns the certificate of a PEM file without its key. */
 const certificateIn = (text: string) => /-----BEGIN CERTIFICATE[\s\S]*?-----END CERTIFICATE-----\n?/.exec(text)![0]
 
 const at = (name: "SSL" | "SASL_SSL") => broker.listeners.find((listener) => listener.name === name)!.bootstrap
@@ -89,36 +89,36 @@ beforeAll(() => {
   trusting.ca = pem.ca!
 })
 
-describe("who a client is", () => {
-  it("is said by its certificate and the rules for names", async () => {
+describe("a client's principal", () => {
+  it("comes from its certificate and the principal mapping rules", async () => {
     expect(await kafkajs(at("SSL"), { ...trusting, ...certificateOf("alice") })).toBe(true)
     await expect(kafkajs(at("SSL"), trusting)).rejects.toThrow("Topic creation errors")
   })
 
-  it("is its subject as Kafka writes it, where no rule makes another name", async () => {
+  it("is its subject in Kafka's format if no rule maps it", async () => {
     expect(await kafkajs(at("SSL"), { ...trusting, ...certificateOf("carol") })).toBe(true)
     await expect(kafkajs(at("SSL"), { ...trusting, ...certificateOf("nameless") })).rejects.toThrow("Topic creation")
   })
 
-  it("is said by its login, whatever it shows", async () => {
+  it("comes from SASL on a SASL_SSL listener", async () => {
     const sasl = { mechanism: "scram-sha-512", username: "bob", password: "secret" } as const
     expect(await kafkajs(at("SASL_SSL"), trusting, { ...sasl })).toBe(true)
     await expect(kafkajs(at("SASL_SSL"), trusting, { ...sasl, password: "x" })).rejects.toThrow("Authentication failed")
   })
 
-  it("is nobody with a certificate of another authority, or an expired one", async () => {
+  it("cannot come from an untrusted or expired certificate", async () => {
     await expect(kafkajs(at("SSL"), { ...trusting, ...certificateOf("other-alice") })).rejects.toThrow()
     await expect(kafkajs(at("SSL"), { ...trusting, ...certificateOf("old-alice") })).rejects.toThrow()
   })
 })
 
-describe("who the broker is", () => {
-  it("is refused by clients that trust others, and by those that speak no TLS", async () => {
+describe("the broker's certificate", () => {
+  it("is rejected by clients that trust another CA, and plaintext clients fail", async () => {
     await expect(kafkajs(at("SSL"), { ca: pem["other-ca"]! })).rejects.toThrow(/certificate/)
     await expect(kafkajs(at("SSL"), false)).rejects.toThrow()
   })
 
-  it("is not taken for a broker that is not there, by commands that trust others", async () => {
+  it("is reported as untrusted by the CLI, not as a broker that is down", async () => {
     const asked = ["topic", "list", "-b", at("SSL"), "--timeout", "1", "--tls-ca", path("other-ca")]
     const { code, stderr } = await commandLine(...asked)
     expect(code).toBe(1)
@@ -126,7 +126,7 @@ describe("who the broker is", () => {
     expect(stderr).not.toContain("Is a broker running")
   })
 
-  it("is refused with an expired certificate, in the client's words", async () => {
+  it("is rejected by the client if it has expired", async () => {
     await using old = await startBroker({
       config: { listeners: "SSL://127.0.0.1:0", "ssl.keystore.location": path("old-broker") }
     })
@@ -182,7 +182,7 @@ describe("a renewed certificate", () => {
       }).on("error", reject)
     })
 
-  it("is shown to the next client, and those that are connected notice nothing", async () => {
+  it("is presented to new clients and does not affect existing connections", async () => {
     writeFileSync(path("renewed"), pem.broker!)
     await using renewing = await startBroker({
       config: { listeners: "SSL://127.0.0.1:0", "ssl.keystore.location": path("renewed") }
@@ -201,7 +201,7 @@ describe("a renewed certificate", () => {
   })
 })
 
-it("is spoken at the admin port, too, beside plain HTTP", async () => {
+it("the admin port serves TLS as well as plain HTTP", async () => {
   await using node = await startBroker({ adminPort: 0, config: { "ssl.keystore.location": path("broker") } })
   const ask = (get: typeof httpGet, url: string) =>
     new Promise<string>((resolve, reject) => {
@@ -215,7 +215,7 @@ it("is spoken at the admin port, too, beside plain HTTP", async () => {
   expect((await commandLine("fibers", "--admin", `https://${node.admin}`, "--tls-ca", path("ca"))).code).toBe(0)
 })
 
-describe("a key in another form", () => {
+describe("a key in another format", () => {
   const openssl = (...args: ReadonlyArray<string>) => {
     const { status, stderr } = spawnSync("openssl", args, { cwd: directory, encoding: "utf8" })
     expect(status, stderr).toBe(0)
@@ -224,7 +224,7 @@ describe("a key in another form", () => {
     startBroker({ config: { listeners: "SSL://127.0.0.1:0", ...config } })
   const WRONG = "the password is missing or wrong. Set ssl.key.password for a PEM key"
 
-  it.skipIf(opensslIsMissing)("is taken with its password: an encrypted PEM key, and PKCS12", async () => {
+  it.skipIf(opensslIsMissing)("is accepted with its password: an encrypted PEM key, and PKCS12", async () => {
     openssl("pkcs8", "-topk8", "-in", "broker.pem", "-out", "locked.key", "-passout", "pass:secret")
     writeFileSync(path("locked"), readFileSync(join(directory, "locked.key"), "utf8") + certificateIn(pem.broker!))
     openssl("pkcs12", "-export", "-in", "broker.pem", "-out", "store", "-passout", "pass:secret")
@@ -242,7 +242,7 @@ describe("a key in another form", () => {
     await expect(start({ ...store, "ssl.keystore.password": "other" })).rejects.toThrow(WRONG)
   })
 
-  it.skipIf(opensslIsMissing)("says who the command line is: PKCS12 in the file of --command-config", async () => {
+  it.skipIf(opensslIsMissing)("authenticates the CLI: PKCS12 in the --command-config file", async () => {
     openssl("pkcs12", "-export", "-in", "alice.pem", "-out", "alice.p12", "-passout", "pass:secret")
     const create = (name: string, type: string) => {
       const config = join(directory, "client.properties")
@@ -252,12 +252,12 @@ describe("a key in another form", () => {
       writeFileSync(config, lines.join("\n"))
       return commandLine("topic", "create", name, "-b", at("SSL"), "--command-config", config)
     }
-    // Nobody else may.
+    // Anonymous clients may not create topics.
     expect(await create("by-alice", "PKCS12")).toMatchObject({ code: 0 })
     expect((await create("by-nobody", "JKS")).stderr).toContain("ssl.keystore.type=PKCS12")
   })
 
-  it("is refused with the command that converts it, if the store cannot be read", async () => {
+  it("is rejected with a conversion command if the store cannot be read", async () => {
     const java = join(directory, "store.jceks")
     writeFileSync(java, new Uint8Array([0xce, 0xce, 0xce, 0xce, 0, 0, 0, 2]))
     await expect(start({ "ssl.keystore.location": java })).rejects.toThrow(
@@ -268,7 +268,7 @@ describe("a key in another form", () => {
   })
 })
 
-it("says what is missing where there is no certificate, or none that can be used", async () => {
+it("explains a missing or unusable certificate", async () => {
   const start = (config: Record<string, string>) =>
     startBroker({ config: { listeners: "SSL://127.0.0.1:0", ...config } })
   await expect(start({})).rejects.toThrow("Set its file with --tls-cert")

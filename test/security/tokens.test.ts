@@ -1,4 +1,6 @@
-/** Logins by signed tokens whose keys are at an https address, with a certificate of an authority that nobody knows by itself. */
+/**
+ * OAUTHBEARER authentication with signed tokens, whose keys are at an HTTPS URL with a certificate from a private CA.
+ */
 import { once } from "node:events"
 import { createServer } from "node:https"
 import type { AddressInfo } from "node:net"
@@ -9,7 +11,7 @@ import { expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
 
-it("takes tokens by keys at an https address, once its authority is trusted", async () => {
+it("accepts tokens signed with keys from an HTTPS URL once its CA is trusted", async () => {
   const wanted = [{ file: "keys.pem", subject: "CN=127.0.0.1", names: ["127.0.0.1"] }]
   const made = await signedCertificates(wanted, 1)
   const { privateKey, publicKey } = await generateKeyPair("RS256")

@@ -1,10 +1,11 @@
 /**
- * A bank among failing nodes: for each order in its input it takes money from one account and gives it to another, in partitions that other
- * nodes may lead. One transaction in ten is aborted on purpose, and each teller ends at a random moment as a killed one does: its connections close,
- * whatever is under way, and its successor knows nothing of it. One that deserts has no successor.
+ * A transactional bank workload for a failing cluster. For each order in the input topic, it debits one account and
+ * credits another, in partitions that may have different leaders. One transaction in ten is aborted on purpose. Each
+ * teller stops at a random moment as if it were killed: its connections close mid-request, and its successor has no
+ * state from it. A teller that deserts has no successor.
  *
- * Whenever one reads what is committed, no money is made or lost (`Books`); and at the end each order up to where the bank has read is
- * booked once on both sides, and none behind that.
+ * No read_committed read may show money created or lost (`Books`). At the end, each order below the bank's committed
+ * offset must be booked once on both sides, and no later order may be booked.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { LATEST, listOffset, readableEnd } from "@chronik-effect/server/client/kafka/Admin.ts"
@@ -21,7 +22,7 @@ const ORDERS_MAX = 5
 const ABORTED = 0.1
 const PAUSE_MS = 20
 const LIFE_MS_MAX = 6_000
-/** For the abort's record and its markers, and for asking, on a machine that others use as well. */
+/** Time for the abort record, its markers and the check, on a busy host. */
 const ENDING_MS_MAX = 5_000
 /** The default of `transaction.abort.timed.out.transaction.cleanup.interval.ms`. */
 const CLEANUP_INTERVAL_MS = 10_000
@@ -29,13 +30,13 @@ const PARTITIONS = Array.from({ length: ACCOUNTS_PARTITIONS }, (_, partition) =>
 
 export interface BankOptions {
   readonly bootstrap: string
-  /** The orders: each record of this topic is one. */
+  /** The input topic. Each record is one order. */
   readonly input: string
   readonly inputs: number
   readonly seed: number
 }
 
-/** A transaction that was left open: when, and where the partitions ended then. */
+/** An abandoned transaction: when it was left open, and the partitions' end offsets at that time. */
 export interface Desertion {
   readonly atMs: number
   readonly ends: ReadonlyArray<number>
@@ -44,13 +45,13 @@ export interface Desertion {
 export class Bank {
   committed = 0
   aborted = 0
-  /** Lives that ended with an error. */
+  /** The number of teller runs that ended with an error. */
   lives = 0
   lastError = ""
   readonly #options: BankOptions
   readonly #random: Prng
   readonly #books = new Books()
-  /** By partition of the accounts. */
+  /** The next offset to read, by partition of the accounts topic. */
   readonly #readTo: Array<number> = Array.from({ length: ACCOUNTS_PARTITIONS }, () => 0)
 
   constructor(options: BankOptions) {
@@ -58,7 +59,7 @@ export class Bank {
     this.#random = new Prng(options.seed)
   }
 
-  /** Rejects with the first broken promise. */
+  /** Runs the workload. Rejects at the first violation. */
   async run(stopped: AbortSignal): Promise<void> {
     const tellers = Array.from({ length: this.#options.inputs }, (_, input) => this.#serve(input, stopped))
     await Promise.all([...tellers, this.#audit(stopped)])
@@ -83,7 +84,7 @@ export class Bank {
     return Teller.begin(bootstrap, id, { group: GROUP, input: { topic, partition: input }, output: ACCOUNTS_TOPIC })
   }
 
-  /** Leaves a transaction open in each partition, which only its timeout ends. */
+  /** Leaves a transaction open in each partition, which only its timeout can end. */
   async desert(): Promise<Desertion> {
     const entries = PARTITIONS.map((partition) => ({ partition, value: VOID }))
     const leave = Effect.scoped(Effect.flatMap(this.#begin(0, "deserter"), (teller) => teller.enter(entries)))
@@ -94,13 +95,19 @@ export class Bank {
     return { atMs: performance.now(), ends }
   }
 
-  /** For a cluster that is whole: readers get past it by its timeout, or now where that is over. Gives the time since it was left. */
+  /**
+   * Checks on a healthy cluster that consumers get past an abandoned transaction by its timeout, or now if the timeout
+   * has passed. Returns the time since it was abandoned.
+   */
   async getsPast({ atMs, ends }: Desertion): Promise<number> {
     const deadlineMs = Math.max(atMs + TRANSACTION_MS_MAX + CLEANUP_INTERVAL_MS, performance.now()) + ENDING_MS_MAX
     for (const [partition, end] of ends.entries()) {
       while ((await this.#withClient((client) => readableEnd(client, ACCOUNTS_TOPIC, partition))) < end) {
         if (performance.now() > deadlineMs) {
-          throw new BrokenPromise(`readers of ${ACCOUNTS_TOPIC}-${partition} wait before ${end} beyond the timeout`)
+          throw new BrokenPromise(
+            `consumers of ${ACCOUNTS_TOPIC}-${partition} are still blocked before ${end} after the transaction ` +
+              "timeout"
+          )
         }
         await new Promise((next) => setTimeout(next, PAUSE_MS))
       }
@@ -158,10 +165,10 @@ export class Bank {
     }
   })
 
-  /** Throws with a sentence that names the first broken promise. */
+  /** Checks the final state. Throws at the first violation. */
   async verify(): Promise<void> {
     const { input: topic, inputs } = this.#options
-    // A successor ends what the last teller has left open.
+    // A new teller aborts any transaction that the last teller left open.
     for (let input = 0; input < inputs; input++) await Effect.runPromise(Effect.scoped(this.#begin(input)))
     await this.#withClient((client) => this.#readOn(client))
     const offsets = await this.#withClient((client) => groupOffsets(client, GROUP))
@@ -173,14 +180,14 @@ export class Bank {
         for (const { value } of sidesOf(input, offset)) {
           expected++
           if (!this.#books.booked.has(value)) {
-            throw new BrokenPromise(`the bank has read ${topic}-${input} to ${position}, and ${value} is not booked`)
+            throw new BrokenPromise(`the bank has read ${topic}-${input} to ${position}, but ${value} is not booked`)
           }
         }
       }
     }
     const booked = this.#books.booked.size
     if (booked !== expected) {
-      throw new BrokenPromise(`${booked} entries are booked, and the orders that were read are worth ${expected}`)
+      throw new BrokenPromise(`${booked} entries are booked, but the orders that were read have ${expected}`)
     }
   }
 }

@@ -11,14 +11,14 @@ const reading = (entries: ReadonlyArray<Entry>) => () => {
   for (const [offset, entry] of entries.entries()) books.read(entry, offset)
 }
 
-it("lets one partition be read ahead of another", () => {
+it("allows one partition to be read ahead of another", () => {
   expect(reading([taken, takenLater, given, givenLater, ...sidesOf(0, 8)])).not.toThrow()
 })
 
 it.each([
-  ["0:1:+ is left out", [taken, givenLater]],
-  ["0:1:- is left out", [takenLater, given]],
+  ["0:1:+ is missing", [taken, givenLater]],
+  ["0:1:- is missing", [takenLater, given]],
   ["booked twice", [taken, given, taken]],
-  ["behind a later order", [takenLater, taken]],
-  ["nobody has committed", [{ partition: 0, value: VOID }]]
-])("finds at once: %s", (words, entries) => expect(reading(entries)).toThrow(words))
+  ["after a later order", [takenLater, taken]],
+  ["an uncommitted entry", [{ partition: 0, value: VOID }]]
+])("detects immediately: %s", (words, entries) => expect(reading(entries)).toThrow(words))

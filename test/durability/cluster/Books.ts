@@ -1,8 +1,8 @@
 /**
- * What a reader of committed records has seen of the bank, checked at each entry.
+ * The bank's entries as a read_committed consumer sees them, checked at each entry.
  *
- * Partitions are read one by one, so one side of an order may be seen before the other: that money is under way. But each partition has
- * the orders of an input in their order, so it is lost as soon as the partition of the other side shows a later one.
+ * Partitions are read one by one, so one side of an order may be seen before the other. But each partition keeps the
+ * orders of an input in sequence, so the other side is lost as soon as its partition shows a later order.
  */
 import type { Entry } from "./Teller.ts"
 
@@ -12,7 +12,7 @@ export const VOID = "void"
 
 export class BrokenPromise extends Error {}
 
-/** The two sides of an order: they lie in one partition, or in two. */
+/** Returns the two sides of an order, which are in one partition or in two. */
 export const sidesOf = (input: number, order: number): ReadonlyArray<Entry> => {
   const from = order % ACCOUNTS_PARTITIONS
   const to = (from + (order % 2)) % ACCOUNTS_PARTITIONS
@@ -25,7 +25,7 @@ export const sidesOf = (input: number, order: number): ReadonlyArray<Entry> => {
 /** One input in one partition. */
 interface Column {
   lastOrder: number
-  /** Entries whose other side has been seen, with their orders. */
+  /** The entries whose other side has been seen, with their order numbers. */
   readonly awaited: Map<string, number>
 }
 
@@ -36,19 +36,19 @@ export class Books {
   /** Throws `BrokenPromise`. */
   read({ partition, value }: Entry, offset: number): void {
     const place = `${partition}/${offset}`
-    if (value === VOID) throw new BrokenPromise(`an entry that nobody has committed is read at ${place}`)
+    if (value === VOID) throw new BrokenPromise(`an uncommitted entry was read at ${place}`)
     if (this.booked.has(value)) throw new BrokenPromise(`${value} is booked twice, again at ${place}`)
     this.booked.add(value)
     const [input, order] = value.split(":").map(Number) as [number, number]
     const here = this.#column(input, partition)
-    if (order < here.lastOrder) throw new BrokenPromise(`${value} is booked behind a later order, at ${place}`)
+    if (order < here.lastOrder) throw new BrokenPromise(`${value} is booked after a later order, at ${place}`)
     here.lastOrder = order
     const other = sidesOf(input, order).find((side) => side.value !== value)!
     const there = this.#column(input, other.partition)
     if (!here.awaited.delete(value)) there.awaited.set(other.value, order)
     for (const { awaited, lastOrder } of [here, there]) {
       for (const [missing, its] of awaited) {
-        if (its < lastOrder) throw new BrokenPromise(`${missing} is left out, and its other side is booked (${place})`)
+        if (its < lastOrder) throw new BrokenPromise(`${missing} is missing, but its other side is booked (${place})`)
       }
     }
   }

@@ -1,9 +1,9 @@
 /**
- * Producers and consumer groups as users run them, by unmodified clients, on a topic of their own.
+ * Producers and consumer groups on unmodified clients, as users run them, with their own topic.
  *
- * A producer gives a record up when its client does, and goes on with the next one: the record may be there or not. What was
- * acknowledged lies at its offset, nothing lies twice, and each producer's records are in their order. A group commits what it has
- * read, and never finds less than what was acknowledged.
+ * If the client gives up on a record, the producer continues with the next, and that record may or may not be in the
+ * log. Every acknowledged record must be at its offset, no record may be duplicated, and each producer's records must
+ * be in order. A group commits what it has read, and must never lose an acknowledged commit.
  */
 import { groupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
@@ -18,23 +18,23 @@ export const CLIENTS_TOPIC = "clients"
 export const CLIENTS_PARTITIONS = 3
 const GROUPS = { kafkajs: kafkaJsMember, platformatic: platformaticMember } as const
 const MEMBERS = 2
-/** Between two records of a producer. */
+/** The pause between two records of a producer. */
 const PACE_MS = 20
 
-/** The client waits for a node that was stopped as long as for one that is busy; a user would look for another one. */
+/** The client waits as long for a paused node as for a busy one. After this time, a user would try another node. */
 const SEND_MS_MAX = 3_000
 
 const withinMs = async <A>(promise: Promise<A>, ms: number): Promise<A> => {
   promise.catch(() => undefined)
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no answer for ${ms} ms`)), ms)
+    timer = setTimeout(() => reject(new Error(`no response for ${ms} ms`)), ms)
   })
   return await Promise.race([promise, late]).finally(() => clearTimeout(timer))
 }
 
 export class Clients {
-  /** By partition, offset to value. */
+  /** The acknowledged values, by partition and offset. */
   readonly #acknowledged = Array.from({ length: CLIENTS_PARTITIONS }, () => new Map<number, string>())
   readonly #bootstraps: ReadonlyArray<string>
   readonly #groups: Groups
@@ -52,7 +52,7 @@ export class Clients {
     return this.#groups.commits
   }
 
-  /** Rejects with the first broken promise. */
+  /** Runs the workload. Rejects at the first violation. */
   async run(stopped: AbortSignal): Promise<void> {
     this.#groups.join()
     try {
@@ -62,7 +62,7 @@ export class Clients {
     }
   }
 
-  /** Until each group has read and committed something new of each partition. */
+  /** Resolves when each group has read and committed new records from each partition. */
   flows(deadlineMs: number): Promise<void> {
     return this.#groups.flows(deadlineMs)
   }
@@ -71,21 +71,23 @@ export class Clients {
     return this.#groups.check()
   }
 
-  /** Throws with a sentence that names the first broken promise. */
+  /** Checks the final state. Throws at the first violation. */
   async verify(): Promise<void> {
     for (let partition = 0; partition < CLIENTS_PARTITIONS; partition++) {
       const values = await readPartition(this.#bootstraps.join(","), CLIENTS_TOPIC, partition)
       let last = -1
       for (const [offset, value] of values.entries()) {
-        if (value === undefined) throw new Error(`${CLIENTS_TOPIC}-${partition} has a hole at ${offset}`)
+        if (value === undefined) throw new Error(`${CLIENTS_TOPIC}-${partition} has a gap at ${offset}`)
         if (Number(value) <= last) {
-          throw new Error(`${value} lies at ${partition}/${offset}, behind ${last}: doubled or out of order`)
+          throw new Error(`${value} is at ${partition}/${offset}, after ${last}: duplicated or out of order`)
         }
         last = Number(value)
       }
       for (const [offset, value] of this.#acknowledged[partition]!) {
         if (values[offset] === value) continue
-        throw new Error(`${value} was acknowledged at ${partition}/${offset}; there is ${values[offset] ?? "nothing"}`)
+        throw new Error(
+          `${value} was acknowledged at ${partition}/${offset}, but the log has ${values[offset] ?? "nothing"}`
+        )
       }
     }
   }
@@ -94,7 +96,7 @@ export class Clients {
     for (let sent = 0, life = 0; !stopped.aborted; life++) {
       const producer = new Producer({
         clientId: `producer-${partition}`,
-        // Who was stopped still takes connections: the next one is asked first by the next producer.
+        // A paused node still accepts connections, so each new producer tries a different node first.
         bootstrapBrokers: this.#bootstraps.map((_, i) => this.#bootstraps[(i + life) % this.#bootstraps.length]!),
         idempotent: true,
         retries: 200,
@@ -111,12 +113,13 @@ export class Clients {
           const sending = producer.send({ messages: [{ topic: CLIENTS_TOPIC, partition, value }], acks: -1 })
           const result = await withinMs(sending, SEND_MS_MAX)
           const at = result.offsets?.[0]
-          if (at === undefined) throw new Error("an acknowledgement without an offset")
+          if (at === undefined) throw new Error("an acknowledgment without an offset")
           this.#acknowledged[partition]!.set(Number(at.offset), value)
           await new Promise((next) => setTimeout(next, PACE_MS))
         }
       } catch {
-        // Given up by the client: the record may be there or not. A new producer goes on with the next one.
+        // The client gave up, so the record may or may not be in the log. A new producer continues with the next
+        // record.
       } finally {
         await producer.close(true).catch(() => undefined)
       }
@@ -127,7 +130,7 @@ export class Clients {
 class Groups implements MemberEvents {
   commits = 0
   readonly #bootstrap: string
-  /** Not the greatest offset counts: a client may go back by itself. */
+  /** The highest offset is not always the right one, because a client may rewind by itself. */
   readonly #history = new CommitHistory()
   /** By group and partition. */
   readonly #committedMs = new Map<string, number>()
@@ -166,7 +169,8 @@ class Groups implements MemberEvents {
       if (performance.now() - since > deadlineMs) {
         const logs = Object.keys(GROUPS).filter((group) => silent.some((key) => key.startsWith(group)))
         throw new Error(
-          `groups read nothing of ${silent.join(", ")} for ${deadlineMs} ms\n${logs.map((group) => this.#logsOf(group)).join("\n")}`
+          `groups read nothing from ${silent.join(", ")} for ${deadlineMs} ` +
+            `ms\n${logs.map((group) => this.#logsOf(group)).join("\n")}`
         )
       }
       await new Promise((next) => setTimeout(next, 10))
@@ -180,7 +184,7 @@ class Groups implements MemberEvents {
       .join("\n")
   }
 
-  /** What was acknowledged before the question is there. */
+  /** Checks that no commit acknowledged before this call is lost. */
   async check(): Promise<void> {
     try {
       await this.#history.check(() => this.#offsets())

@@ -1,5 +1,5 @@
 /**
- * What a test asks a running cluster as an operator would: its topics, who leads, who is behind.
+ * Operator requests to a running cluster: topics, leaders and lagging replicas.
  */
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { type ClusterStatus, clusterStatus, electPreferred } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
@@ -28,7 +28,7 @@ export const makeTopic = (
     createTopic(client, { name, partitions, replicationFactor: NODES, configs: new Map(configs) })
   )
 
-/** A writer for each partition of a topic, with a pause between its records. */
+/** Creates a writer for each partition of a topic, with `paceMs` between its records. */
 export const makeWriters = (
   { bootstrap, processes }: Nodes,
   topic: string,
@@ -51,7 +51,7 @@ export const makeWriters = (
 export const statusOf = (bootstrap: string, timeoutMs?: number): Promise<ClusterStatus> =>
   ask(bootstrap, clusterStatus, timeoutMs)
 
-/** Every node is there, and every replica in sync. */
+/** Whether every node is up and every replica is in sync. */
 const isWhole = ({ nodes, partitions, moves }: ClusterStatus): boolean =>
   nodes.length === NODES &&
   nodes.every(({ alive }) => alive) &&
@@ -66,7 +66,10 @@ const isBalanced = ({ partitions }: ClusterStatus): boolean =>
 export const whole = (bootstrap: string, deadlineMs: number): Promise<ClusterStatus> =>
   until(bootstrap, deadlineMs, isWhole)
 
-/** Whole, and each partition led by its preferred replica, without waiting until the controller gets round to it. */
+/**
+ * Waits until the cluster is healthy and every partition has its preferred leader. Requests the election instead of
+ * waiting for the controller.
+ */
 export const balanced = async (bootstrap: string, deadlineMs: number): Promise<ClusterStatus> => {
   await whole(bootstrap, deadlineMs)
   await ask(bootstrap, electPreferred)
@@ -83,7 +86,7 @@ const until = async (
     const status = await statusOf(bootstrap)
     if (isReached(status)) return status
     if (performance.now() - since > deadlineMs) {
-      throw new Error(`the cluster is not whole ${deadlineMs} ms after the last fault: ${described(status)}`)
+      throw new Error(`the cluster is not healthy ${deadlineMs} ms after the last fault: ${described(status)}`)
     }
     await new Promise((next) => setTimeout(next, LOOK_MS))
   }

@@ -1,4 +1,4 @@
-/** What a group has committed of a partition, as the log of `__consumer_offsets` tells it: in order, with the times of the commits. */
+/** Reads a group's commits for one partition from `__consumer_offsets`, in order and with their timestamps. */
 import { decodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
 import { EARLIEST, LATEST, listOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"

@@ -1,6 +1,6 @@
 /**
- * A node is killed and comes back with a flipped bit in a segment file, or without that file. Its start or its scrub must find that,
- * and the comparison of the disks at the end of the run reads every log.
+ * Faults that kill a node and restart it with a flipped bit in a segment file, or without that file. The start or the
+ * scrub must detect the damage. The disk comparison at the end of the run reads every log.
  */
 import { closeSync, globSync, openSync, readSync, rmSync, statSync, writeSync } from "node:fs"
 import { dirname } from "node:path"
@@ -12,11 +12,11 @@ import { ask, makeTopic, whole } from "./Cluster.ts"
 import type { Fault } from "./Faults.ts"
 import type { Nodes } from "./Nodes.ts"
 
-/** Flags of every node: a scrub pass takes about a second. */
+/** Settings for every node that make a scrub pass take about one second. */
 export const QUICK_SCRUB = ["log.scrub.interval.ms=1000", "log.scrub.bytes.per.second=200000000"]
 
 const TOPIC = "damaged"
-/** Large enough to go straight into a file: the other topics have files only late in a run. */
+/** Large enough for a direct write. The other topics have segment files only late in a run. */
 const VALUE_BYTES = 300_000
 const WHOLE_MS_MAX = 120_000
 const FOUND_MS_MAX = 30_000
@@ -55,7 +55,7 @@ const damage =
     const broker = nodes.processes[node]!
     return {
       kind,
-      text: `kill -9 node ${node + 1}, which comes back with a ${kind}`,
+      text: `kill -9 node ${node + 1}, which restarts with a ${kind}`,
       standsMs: 0,
       wipes: true,
       strike: async () => {
@@ -70,7 +70,7 @@ const damage =
         const inode = inodeOf(dirname(path))
         harm(path, random)
         await broker.start()
-        // The directory is moved aside. It stays if the file was about to be deleted or written again anyway.
+        // Waits until the directory is moved aside. It stays if the file was about to be deleted or rewritten anyway.
         const endMs = performance.now() + FOUND_MS_MAX
         while (inodeOf(dirname(path)) === inode && performance.now() < endMs) await pause(50)
         const isOurs = path.includes(`/${TOPIC}-0.`)

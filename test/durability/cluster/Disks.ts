@@ -1,8 +1,10 @@
 /**
- * What lies on the disks of nodes that are dead: their metadata and their logs must be equal, byte for byte, and so must be what they know
- * of producers. Each replica compacts its own log in its own time: of those the newest record of each key must be equal, and its place.
+ * Compares the disks of stopped nodes. Their metadata, logs and producer state must be equal, byte for byte. Each
+ * replica compacts on its own schedule, so for a compacted log only the newest record of each key and its offset must
+ * be equal.
  *
- * The directories are read by the server's own recovery, without a node on top: nobody registers, elects or appends.
+ * The server's own recovery code reads the directories without starting a node, so nothing registers, elects or
+ * appends.
  */
 import { createHash } from "node:crypto"
 import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
@@ -28,7 +30,7 @@ import { Effect, Layer } from "effect"
 
 const BROKER = defaultBrokerConfig("cluster")
 const READ_BYTES = 4 * 1024 * 1024
-/** Batches that share a digest: a difference is told to that exactness. */
+/** The number of batches per digest, which is the precision with which a difference is located. */
 const DIGEST_BATCHES = 256
 
 interface Digest {
@@ -40,14 +42,16 @@ export interface FoundLog {
   readonly start: number
   readonly end: number
   readonly digests: ReadonlyArray<Digest>
-  /** Of a compacted log: by key, where its newest record lies and what it says. Tombstones are left out, as they go. */
+  /**
+   * For a compacted log, the offset and value of each key's newest record. Tombstones are omitted, because they expire.
+   */
   readonly newest: ReadonlyMap<string, string> | undefined
-  /** By producer: its epoch, its last sequence and where that lies. */
+  /** Each producer's epoch, last sequence and last offset. */
   readonly producers: ReadonlyMap<number, string>
 }
 
 interface FoundDisk {
-  /** The metadata at this end offset, as a snapshot. */
+  /** Returns a snapshot of the metadata at this end offset. */
   readonly imageAt: (endOffset: number) => Uint8Array
   readonly metadataEnd: number
   readonly logs: ReadonlyMap<string, FoundLog>
@@ -95,7 +99,7 @@ const readLog = Effect.fnUntraced(function* (store: PartitionStore) {
   while (offset < end) {
     let read = store.read(offset, end, READ_BYTES, true)
     if (read.cold !== undefined) read = yield* store.readCold(read.cold)
-    if (read.bytes === 0) return yield* Effect.die(new Error(`a read at ${offset} of ${end} brought nothing`))
+    if (read.bytes === 0) return yield* Effect.die(new Error(`a read at ${offset} of ${end} returned nothing`))
     for (const slice of read.slices) {
       for (let at = 0; at < slice.length; at += RecordBatch.sizeInBytes(slice, at)) {
         if (newest !== undefined) noteNewest(newest, slice, at)
@@ -110,7 +114,7 @@ const readLog = Effect.fnUntraced(function* (store: PartitionStore) {
   return { start, end, digests, newest, producers: producersOf(store) }
 })
 
-/** The groups' logs are left out: each node compacts them in its own time. */
+/** The groups' logs are omitted, because each node compacts them on its own schedule. */
 const readDisk = (dataDir: string, clusterId: string): Promise<FoundDisk> =>
   Effect.runPromise(
     Effect.gen(function* () {
@@ -145,7 +149,10 @@ const readDisk = (dataDir: string, clusterId: string): Promise<FoundDisk> =>
     }).pipe(Effect.provide(layerOn(dataDir)), Effect.scoped)
   )
 
-/** Throws with the first difference. The nodes must be dead, and have been whole and quiet before. Answers how much was equal. */
+/**
+ * Throws at the first difference, or returns what was compared. The nodes must be stopped, and must have been in sync
+ * and idle before.
+ */
 export const compareDisks = async (dataDirs: ReadonlyArray<string>, clusterId: string) => {
   const disks: Array<FoundDisk> = []
   for (const dataDir of dataDirs) disks.push(await readDisk(dataDir, clusterId))
@@ -167,7 +174,7 @@ const sameLog = (name: string, one: FoundLog, other: FoundLog | undefined, node:
     throw new Error(`${name} is ${one.start}..${one.end} on node 1 and ${other.start}..${other.end} on node ${node}`)
   }
   const where = `${name} on nodes 1 and ${node}`
-  sameEntries(`what producers wrote to ${where}`, one.producers, other.producers)
+  sameEntries(`the producers of ${where}`, one.producers, other.producers)
   if (one.newest !== undefined && other.newest !== undefined) {
     return sameEntries(`the newest records of ${where}`, one.newest, other.newest)
   }
@@ -184,7 +191,8 @@ const sameEntries = <K>(what: string, one: ReadonlyMap<K, string>, other: Readon
   for (const key of new Set([...one.keys(), ...other.keys()])) {
     if (one.get(key) === other.get(key)) continue
     throw new Error(
-      `${what} differ: ${key} is ${one.get(key) ?? "unknown"} here and ${other.get(key) ?? "unknown"} there`
+      `${what} differ: ${key} is ${one.get(key) ?? "unknown"} on the first node and ` +
+        `${other.get(key) ?? "unknown"} on the second`
     )
   }
 }

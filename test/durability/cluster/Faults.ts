@@ -1,5 +1,5 @@
 /**
- * What can happen to a node or to the network: struck, standing for a while, and over.
+ * Node and network faults. Each fault is injected, lasts for a while, and is then ended.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { deleteFile, flipBit } from "./Damage.ts"
@@ -10,21 +10,24 @@ import { fillDisk, freeDisk, setDisk, stallDisk } from "./SickDisks.ts"
 
 export interface Fault {
   readonly kind: string
-  /** For the history. */
+  /** The description for the history. */
   readonly text: string
-  /** Nodes that may not lead while it stands. */
+  /** The nodes that may be unable to lead during the fault. */
   readonly hit: ReadonlyArray<number>
-  /** How long it stands after the others go on. */
+  /** How long the fault lasts after the other nodes have resumed service. */
   readonly standsMs: number
-  /** A disk is gone: the next fault waits until everything is copied again. */
+  /** Whether a disk is lost. The next fault then waits until all replicas are rebuilt. */
   readonly wipes: boolean
-  /** It needs the other nodes, so no second fault comes with it, and the next one waits until it has rejoined. */
+  /**
+   * Whether the node needs the other nodes to recover. No second fault is injected with it, and the next fault waits
+   * until the node has rejoined.
+   */
   readonly isAlone?: true
   readonly strike: () => Promise<void>
   readonly end: () => Promise<void>
 }
 
-/** A stop in order: hand over and end. */
+/** The time limit for a graceful shutdown, including the leadership transfer. */
 const STOP_MS_MAX = 10_000
 
 const withinMs = async <A>(promise: Promise<A>, ms: number, what: string): Promise<A> => {
@@ -43,11 +46,11 @@ type Make = (
 ) => Omit<Fault, "hit"> & Partial<Pick<Fault, "hit">>
 
 export interface Limits {
-  /** The longest time for which a node sleeps or a link is cut. */
+  /** The longest time for which a node is paused or a link is down. */
   readonly standsMsMax: number
 }
 
-/** Mostly short, now and then as long as allowed. */
+/** Returns a fault duration that is usually short and occasionally up to the limit. */
 const stands = (random: Prng, { standsMsMax }: Limits): number =>
   random.below(random.chance(0.15) ? standsMsMax : Math.min(standsMsMax, 3_000)) + 1
 
@@ -65,7 +68,7 @@ const kill: Make = (nodes, node) => ({
 const wipe: Make = (nodes, node, random, limits) => ({
   ...kill(nodes, node, random, limits),
   kind: "disk lost",
-  text: `kill -9 ${name(node)}, which comes back with an empty disk`,
+  text: `kill -9 ${name(node)}, which restarts with an empty disk`,
   wipes: true,
   end: async () => {
     nodes.wipe(node)
@@ -77,7 +80,7 @@ const sleep: Make = (nodes, node, random, limits) => {
   const standsMs = stands(random, limits)
   return {
     kind: "SIGSTOP",
-    text: `${name(node)} sleeps for ${standsMs} ms`,
+    text: `${name(node)} is paused for ${standsMs} ms`,
     standsMs,
     wipes: false,
     strike: async () => nodes.pause(node),
@@ -101,7 +104,7 @@ const isolate: Make = (nodes, node, random, limits) => {
   const standsMs = stands(random, limits)
   return {
     kind: "cut off",
-    text: `${name(node)} is cut off for ${standsMs} ms`,
+    text: `${name(node)} is isolated for ${standsMs} ms`,
     standsMs,
     wipes: false,
     strike: async () => nodes.around(node).forEach((link) => void link.cut()),
@@ -109,7 +112,7 @@ const isolate: Make = (nodes, node, random, limits) => {
   }
 }
 
-/** Both ends may be the one that loses what it led. */
+/** Either end of the link may lose its leaderships. */
 const cutLink: Make = (nodes, node, random, limits) => {
   const other = (node + 1 + random.below(NODES - 1)) % NODES
   const oneWay = random.chance(0.5)
@@ -117,7 +120,9 @@ const cutLink: Make = (nodes, node, random, limits) => {
   const standsMs = stands(random, limits)
   return {
     kind: oneWay ? "link cut one way" : "link cut",
-    text: `${name(node)} ${oneWay ? "is not heard by" : "and"} ${name(other)}${oneWay ? "" : " do not hear each other"} for ${standsMs} ms`,
+    text:
+      `${name(node)} ${oneWay ? "cannot reach" : "and"} ` +
+      `${name(other)}${oneWay ? "" : " cannot reach each other"} for ${standsMs} ms`,
     hit: [node, other],
     standsMs,
     wipes: false,
@@ -182,7 +187,7 @@ const makeFault = (make: FaultName, nodes: Nodes, node: number, random: Prng, li
   ...MAKERS[make](nodes, node, random, limits)
 })
 
-/** One fault, now and then two at once, on nodes of their own. */
+/** Draws one fault, or occasionally two on different nodes. */
 export const drawFaults = (
   names: ReadonlyArray<FaultName>,
   nodes: Nodes,
@@ -194,6 +199,6 @@ export const drawFaults = (
   if (!random.chance(0.2)) return [first]
   const next = (node + 1 + random.below(NODES - 1)) % NODES
   const second = makeFault(names[random.below(names.length)]!, nodes, next, random, limits)
-  // A disk may be lost, not two, and not while the others cannot copy.
+  // At most one disk may be lost, and only while the other nodes can rebuild it.
   return [first, second].some(({ wipes, isAlone }) => wipes || isAlone) ? [first] : [first, second]
 }

@@ -1,14 +1,14 @@
 /**
- * A connection to one node that is made again whenever it is gone, and never waited for: whoever wants to ask finds it open, or asks
+ * A connection to one node that reconnects in the background. Callers never wait for it: if it is not open, they use
  * another node.
  */
 import { ProduceApi, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { type Connection, connect } from "@chronik-effect/server/client/kafka/Connection.ts"
 import { Effect, Exit, Scope } from "effect"
 
-/** For connecting, and for an answer beyond the time that the request gives the node. */
+/** The timeout for connecting, and for a response beyond the request's own timeout. */
 const TIMEOUT_MS = 2_000
-/** What a node is given to find a quorum. */
+/** The time that a node gets to reach a quorum. */
 const QUORUM_MS = 1_000
 const CONNECT_EVERY_MS = 10
 
@@ -32,14 +32,14 @@ export class Line {
     this.#port = port
   }
 
-  /** Whether a question would leave now. If not, a connection is on its way. */
+  /** Whether a request can be sent now. If not, this starts a reconnect. */
   get open(): boolean {
     if (this.#connection?.isOpen === true) return true
     if (!this.#busy && performance.now() - this.#triedMs >= CONNECT_EVERY_MS) void this.#connect()
     return false
   }
 
-  /** Undefined: no answer came, and none will. */
+  /** Returns undefined if no response has arrived and none will. */
   async produce(target: Target, records: Uint8Array): Promise<ProduceAnswer | undefined> {
     const { topic: name, topicId, partition: index } = target
     const request = {

@@ -1,9 +1,9 @@
 /**
- * The way from one node to another, which a test can cut or slow down: a TCP relay on loopback.
+ * A TCP relay on loopback from one node to another, which a test can cut or slow down.
  *
- * Nodes send on connections of their own, so a link carries one direction: `1 → 2` may be cut while `2 → 1` stands. A cut link closes
- * nothing, as a pulled cable does not: what is sent waits, and a new connection is taken and says nothing. When the link is whole
- * again, what waited arrives, on the connections that both sides still hold.
+ * Each node sends on its own connections, so a link has one direction: `1 → 2` may be cut while `2 → 1` works. Like a
+ * pulled cable, a cut link closes nothing. Sent data waits, and a new connection is accepted but stays silent. When the
+ * link heals, the waiting data arrives on the connections that both sides still hold.
  */
 import { once } from "node:events"
 import { connect, createServer, type Server, type Socket } from "node:net"
@@ -20,7 +20,7 @@ export class Link {
     this.#server = createServer({ pauseOnConnect: true }, (socket) => this.#accept(socket))
   }
 
-  /** To a port of this machine. */
+  /** Creates a link to a local port. */
   static async to(target: number): Promise<Link> {
     const link = new Link(target)
     link.#server.listen(0, "127.0.0.1")
@@ -39,7 +39,7 @@ export class Link {
     for (const pair of this.#pairs) pair.hold()
   }
 
-  /** Each piece of data takes `delayMs` longer, in both directions of a connection. */
+  /** Delays each chunk by `delayMs`, in both directions of a connection. */
   slow(delayMs: number): void {
     this.#delayMs = delayMs
   }
@@ -110,7 +110,7 @@ class Pair {
     return far
   }
 
-  /** In order also when the delay falls. */
+  /** Forwards data, and keeps its order even when the delay decreases. */
   #carry(from: Socket, to: Socket): void {
     let dueMs = 0
     let waiting = 0
@@ -129,7 +129,7 @@ class Pair {
     })
   }
 
-  /** A receiver that does not read slows its sender down, as without a relay. */
+  /** Applies backpressure: a receiver that does not read slows its sender, as it would without a relay. */
   #drained(from: Socket, to: Socket): void {
     from.pause()
     to.once("drain", () => from.resume())

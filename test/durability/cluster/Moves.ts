@@ -1,6 +1,7 @@
 /**
- * A reassignment with a lagging replica, followed by a lost disk. One node is cut off while a topic is told to keep only that node and
- * one other. When the set has shrunk, or while it grows back with slow links, the other node loses its disk.
+ * A reassignment with a lagging replica, followed by a lost disk. One node is isolated while a topic is reassigned to
+ * only that node and one other. When the replica set has shrunk, or while it grows back over slow links, the other node
+ * loses its disk.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
@@ -16,14 +17,15 @@ const SLOW_MS = 50
 /** The survivor of two replicas waits `replica.lag.time.max.ms` before it continues alone. */
 const MOVE_MS_MAX = 120_000
 
-/** `targetOf` gives the nodes of a partition, numbered from 0. */
+/** Reassigns every partition. `targetOf` returns a partition's nodes, numbered from 0. */
 const move = (bootstrap: string, targetOf: (partition: number) => ReadonlyArray<number>): Promise<void> =>
   ask(bootstrap, (client) =>
     Effect.gen(function* () {
       for (const { partitionIndex } of (yield* client.topic(TOPIC)).partitions) {
         const target = targetOf(partitionIndex).map((node) => node + 1)
         const [refused] = yield* reassign(client, TOPIC, [partitionIndex], target)
-        if (refused !== undefined) throw new Error(`${TOPIC}-${partitionIndex} does not move: ${refused.reason}`)
+        if (refused !== undefined)
+          throw new Error(`the reassignment of ${TOPIC}-${partitionIndex} was rejected: ${refused.reason}`)
       }
     })
   )

@@ -1,5 +1,5 @@
 /**
- * Three nodes as an operator runs them, each a process of its own, with a link between each two that a test can cut.
+ * A cluster of three node processes, with a link between each pair that a test can cut.
  */
 import { mkdirSync, rmSync } from "node:fs"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
@@ -8,15 +8,15 @@ import { Link } from "./Link.ts"
 export const NODES = 3
 
 export interface NodesOptions {
-  /** Without: nodes reach each other directly, for measurements. */
+  /** Whether to connect the nodes through links. Benchmarks connect them directly. */
   readonly links: boolean
-  /** Flags of `serve` for each of them. */
+  /** Extra `serve` flags for every node. */
   readonly args?: ReadonlyArray<string>
-  /** Another program than the command line. */
+  /** A program to run instead of the CLI. */
   readonly entry?: string
 }
 
-/** Nodes are counted from 0 here; their ids are one more. */
+/** Nodes are indexed from 0 here. A node's id is its index plus one. */
 export class Nodes {
   readonly processes: ReadonlyArray<BrokerProcess>
   /** `links[from][to]`. */
@@ -40,7 +40,7 @@ export class Nodes {
       const identity = ["--node-id", String(node + 1), ...peers]
       const flags = [...identity, "--log-level", "warn", ...args]
       const broker = new BrokerProcess(ports[node]!, temporaryDirectory(), flags, entry)
-      // Three of them start at once, and one that starts alone waits for its links to be whole.
+      // Three nodes start at once, and a node that starts alone waits for its links to heal.
       broker.readyMsMax *= NODES
       return broker
     })
@@ -59,7 +59,7 @@ export class Nodes {
     await Promise.all(this.processes.map((node) => node.start()))
   }
 
-  /** The disk is lost: the node comes back with an empty one. */
+  /** Empties a node's data directory, as if its disk were lost. */
   wipe(node: number): void {
     const { dataDir } = this.processes[node]!
     rmSync(dataDir, { recursive: true, force: true })
@@ -74,7 +74,7 @@ export class Nodes {
     process.kill(this.processes[node]!.pid, "SIGCONT")
   }
 
-  /** Both ways between two nodes. */
+  /** Returns the links between two nodes in both directions. */
   between(a: number, b: number): ReadonlyArray<Link> {
     return [this.links[a]![b], this.links[b]![a]].filter((link) => link !== undefined)
   }

@@ -1,4 +1,4 @@
-/** Batches that are written whatever happens meanwhile, and a last one that all replicas must have. */
+/** Writes batches through any fault, and a final batch that all replicas must hold. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -8,7 +8,7 @@ import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClien
 import { Effect } from "effect"
 import { NODES } from "./Nodes.ts"
 
-/** One batch, until it is acknowledged by a quorum. Only an idempotent producer's is there once. */
+/** Retries one batch until a quorum acknowledges it. The batch may be duplicated unless it is idempotent. */
 export const produced = (
   client: KafkaClient,
   topic: string,
@@ -21,11 +21,11 @@ export const produced = (
       const topicData = [{ name: topic, topicId, partitionData: [{ index, records }] }]
       const { responses } = yield* connection.request(ProduceApi, { acks: -1, timeoutMs: 10_000, topicData }, 12_000)
       const errorCode = responses[0]!.partitionResponses[0]!.errorCode as ErrorCode
-      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "The produce")
+      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "The produce request")
     })
   )
 
-/** Completes when every replica holds everything: the last record needs an acknowledgement of each. */
+/** Completes when every replica holds all records, by writing a last record that each replica must acknowledge. */
 export const heldByAll = (client: KafkaClient, topic: string, partitions: number): Effect.Effect<void, ClientError> =>
   Effect.gen(function* () {
     const all = { _tag: "Set", name: "min.insync.replicas", value: String(NODES) } as const

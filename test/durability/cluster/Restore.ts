@@ -1,4 +1,7 @@
-/** A node comes back from a snapshot of its running volume. The other two hold everything by then, so no record may be lost. */
+/**
+ * A fault that restores a node from a snapshot of its live volume. The other two nodes hold all records by then, so
+ * none may be lost.
+ */
 import { cp, lstat, rename, rm } from "node:fs/promises"
 import { setTimeout as pause } from "node:timers/promises"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -15,7 +18,7 @@ export const restore = (nodes: Nodes, node: number, random: Prng): Omit<Fault, "
   const ageMs = random.below(AGE_MS_MAX)
   return {
     kind: "restored snapshot",
-    text: `kill -9 node ${node + 1}, which comes back with its disk of ${ageMs} ms earlier`,
+    text: `kill -9 node ${node + 1}, which restarts with a ${ageMs} ms old snapshot of its disk`,
     standsMs: 0,
     wipes: true,
     strike: async () => {

@@ -1,4 +1,7 @@
-/** Disks that fill up or stall under a running node, without root: `test/insight/FaultyNode.js` changes what `node:fs` does for it. */
+/**
+ * Fills or stalls the disk of a running node without root: `test/insight/FaultyNode.js` patches `node:fs` in its
+ * process.
+ */
 import { existsSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
@@ -38,12 +41,15 @@ const logged = (node: BrokerProcess, kind: string): Promise<void> => {
   return until(`the report of ${kind}`, () => node.output.includes(kind, from))
 }
 
-/** Completes when the node has noticed. */
+/** Stalls the disk, and resolves when the node has reported it. */
 export const stallDisk = async (node: BrokerProcess): Promise<void> => {
   await Promise.all([logged(node, "disk-stalled"), setDisk(node, "stalled")])
 }
 
-/** Completes when the node has noticed: a topic that only it holds uses up the space that its log had allocated. */
+/**
+ * Fills the disk, and resolves when the node has reported it. A topic that only this node holds uses up the space that
+ * its WAL had preallocated.
+ */
 export const fillDisk = async ({ bootstrap, processes }: Nodes, index: number): Promise<void> => {
   const node = processes[index]!
   await whole(bootstrap, WAIT_MS_MAX)

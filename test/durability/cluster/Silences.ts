@@ -1,5 +1,6 @@
 /**
- * How long partitions were silent, by kind of fault: those that the node led which was hit, and all others.
+ * How long partitions were unavailable, by kind of fault, separately for the partitions that the faulty node led and
+ * for all others.
  */
 const EDGES_MS = [10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000]
 
@@ -20,7 +21,7 @@ export class Silences {
     return this.all.filter((one) => one.led === led && (kind ?? one.kind) === one.kind).map(({ ms }) => ms)
   }
 
-  /** A line for each kind of fault: counts up to each edge, median, 99th percentile, the longest. */
+  /** Returns a line per kind of fault, with the count in each bucket, p50, p99 and the maximum. */
   table(): string {
     const head = ["", "", ...EDGES_MS.map((ms) => `<=${ms}`), "more", "p50", "p99", "max"]
     const lines = [head]
@@ -32,7 +33,7 @@ export class Silences {
           String(silences.filter((ms) => ms <= edge && ms > (EDGES_MS[i - 1] ?? -1)).length)
         )
         const quantiles = [0.5, 0.99, 1].map((part) => quantile(silences, part).toFixed(0))
-        lines.push([kind, led ? "led there" : "led elsewhere", ...counts, ...quantiles])
+        lines.push([kind, led ? "led by node" : "led elsewhere", ...counts, ...quantiles])
       }
     }
     return lines

@@ -1,9 +1,9 @@
 /**
- * Reads, processes and writes exactly once, as Kafka Streams does it: what it makes of its input and how far it has read become true
- * in one transaction, or neither does. It speaks the second generation of the protocol, where partitions join by themselves.
+ * An exactly-once consume-transform-produce client, like Kafka Streams: one transaction commits both its output and its
+ * input offset. It uses transactions v2 (KIP-890), which adds partitions implicitly.
  *
- * A life begins with the same transactional id, which fences the one before and ends what that left open, and goes on where the last
- * committed transaction has come to. Whatever fails ends the life; nothing is remembered from one to the next.
+ * Each instance starts with the same transactional id, which fences its predecessor and aborts any open transaction,
+ * and resumes from the last committed offset. Any failure ends the instance, and no state passes to the next.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -20,7 +20,7 @@ const PRODUCE_VERSION = 12
 const COMMIT_VERSION = 5
 const END_VERSION = 5
 const CALL_MS_MAX = 5_000
-/** A transaction whose teller is gone keeps readers waiting for so long. */
+/** The transaction timeout: how long an abandoned transaction blocks consumers. */
 export const TRANSACTION_MS_MAX = 10_000
 
 export interface Entry {
@@ -61,12 +61,12 @@ export class Teller {
     return teller
   })
 
-  /** Comes again while the end of an earlier transaction is under way. */
+  /** Initializes the producer id, and retries while an earlier transaction is ending. */
   get #initialize(): Effect.Effect<void, ClientError> {
     const request = { transactionalId: this.#id, transactionTimeoutMs: TRANSACTION_MS_MAX }
     const answered = this.#client.atCoordinator(
       this.#id,
-      // Judged within the call, so that a coordinator that has moved is looked for again.
+      // Checks the error inside the call, so that the client looks up a coordinator that has moved.
       (connection) =>
         Effect.tap(connection.request(InitProducerIdApi, request), ({ errorCode }) =>
           errorCode === ErrorCode.CONCURRENT_TRANSACTIONS ? Effect.void : must(errorCode, "InitProducerId")
@@ -85,7 +85,7 @@ export class Teller {
     this.#sequences.clear()
   }
 
-  /** One transaction: `entries` are there and the input is read up to `next`, or neither. */
+  /** Runs one transaction that writes `entries` and advances the input offset to `next`, then commits or aborts it. */
   readonly book = Effect.fnUntraced(function* (
     this: Teller,
     entries: ReadonlyArray<Entry>,
@@ -105,7 +105,7 @@ export class Teller {
     if (committed) this.position = next
   })
 
-  /** Writes them in the open transaction, or begins one. */
+  /** Writes the entries in the open transaction, or starts a transaction. */
   enter(entries: ReadonlyArray<Entry>): Effect.Effect<void, ClientError> {
     const byPartition = Map.groupBy(entries, (entry) => entry.partition)
     return Effect.forEach(byPartition, ([partition, some]) => this.#write(partition, some), { discard: true })

@@ -1,8 +1,8 @@
-/** What a writer was told is held against what a partition has. */
+/** Checks a writer's acknowledgments against the partition's log. */
 import { readPartition } from "../readPartition.ts"
 import type { Writer } from "./Writer.ts"
 
-/** The log holds the records of its one producer and nothing else. */
+/** Checks that the log holds the records of its one producer and nothing else. */
 export const verify = async (bootstrap: string, { target, offsets }: Writer): Promise<void> => {
   const { topic, partition } = target
   const values = await readPartition(bootstrap, topic, partition)
@@ -10,11 +10,11 @@ export const verify = async (bootstrap: string, { target, offsets }: Writer): Pr
     const there = values[offset]
     if (there === `${partition}:${record}`) continue
     throw new Error(
-      `record ${record} was acknowledged at ${topic}-${partition}/${offset}; there is ${there ?? "nothing"}`
+      `record ${record} was acknowledged at ${topic}-${partition}/${offset}, but the log has ${there ?? "nothing"}`
     )
   }
-  // The one that was on its way when the hunt ended may be there as well.
+  // The record that was in flight when the run ended may also be in the log.
   if (values.length > offsets.length + 1) {
-    throw new Error(`${topic}-${partition} has ${values.length} records, and ${offsets.length} were acknowledged`)
+    throw new Error(`${topic}-${partition} has ${values.length} records, but ${offsets.length} were acknowledged`)
   }
 }

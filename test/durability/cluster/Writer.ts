@@ -1,21 +1,23 @@
 /**
- * Writes to one partition without a pause, one record at a time, whatever happens to the nodes: the measure of a partition's silence.
+ * Writes to one partition continuously, one record at a time and through any fault, to measure how long the partition
+ * is unavailable.
  *
- * It waits for nothing itself: it has a connection to each node, learns the leader from answers (KIP-951), and while the leader is
- * silent it asks the others with the same batch. It is one idempotent producer, the only one of its partition, and gives no record up.
- * So the log must hold record `n` at the offset that was answered for it, once, behind record `n - 1`.
+ * The writer adds no delay of its own. It has a connection to each node, learns the leader from responses (KIP-951),
+ * and sends the same batch to the other nodes while the leader does not respond. It is the partition's only producer,
+ * is idempotent, and never gives up on a record. So the log must hold record `n` exactly once, at its acknowledged
+ * offset, after record `n - 1`.
  */
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { ProducerIdentity } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Line, type ProduceAnswer, type Target } from "./Line.ts"
 
-/** Without an answer for so long, other nodes are asked who leads. */
+/** After this long without a response, the writer also tries other nodes. */
 const PATIENCE_MS = 40
-/** Between two questions while nobody leads. */
+/** The pause between two requests while there is no leader. */
 const ASK_EVERY_MS = 4
 
-/** What passes by itself, or with another leader. */
+/** The retriable errors. */
 const PASSING: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.UNKNOWN_TOPIC_ID,
@@ -28,20 +30,20 @@ const PASSING: ReadonlySet<number> = new Set([
 
 export class Writer {
   readonly target: Target
-  /** By record: the offset that was answered. */
+  /** The acknowledged offset of each record. */
   readonly offsets: Array<number> = []
-  /** Counted from 0; -1: unknown. */
+  /** The leader's index from 0, or -1 if unknown. */
   leader = -1
   #leaderEpoch = -1
   leaderChanges = 0
-  /** Set in hunts with full or stalled disks, where KAFKA_STORAGE_ERROR passes too. */
+  /** Whether KAFKA_STORAGE_ERROR is retriable too, for runs with full or stalled disks. */
   expectsSickDisks = false
-  /** By node: its last answer. */
+  /** The last response from each node. */
   readonly said = new Map<number, string>()
   readonly #producer: ProducerIdentity
   readonly #lines: ReadonlyArray<Line>
   readonly #paceMs: number
-  /** The last acknowledgement, and the longest time without one since `mark`. */
+  /** The time of the last acknowledgment, and the longest gap between acknowledgments since `mark`. */
   lastMs = performance.now()
   #silentMs = 0
 
@@ -52,7 +54,7 @@ export class Writer {
     this.#lines = ports.map((port) => new Line(port))
   }
 
-  /** Rejects with the first broken promise. */
+  /** Runs the writer. Rejects at the first violation. */
   async run(stopped: AbortSignal): Promise<void> {
     this.lastMs = performance.now()
     try {
@@ -67,13 +69,13 @@ export class Writer {
     }
   }
 
-  /** For whoever wonders why nothing comes: whom it takes for the leader, and what each node last said. */
+  /** Diagnostics for a stuck writer: the assumed leader and each node's last response. */
   get asked(): string {
     const said = [...this.said].map(([node, what]) => `${node + 1} ${what}`).join(", ")
     return `${this.target.partition} led by ${this.leader + 1} in ${this.#leaderEpoch} (${said})`
   }
 
-  /** Silences are counted from here on; one that lasts counts whole. */
+  /** Restarts the measurement of gaps. A gap that is in progress counts in full. */
   mark(): void {
     this.#silentMs = 0
   }
@@ -82,7 +84,7 @@ export class Writer {
     return Math.max(this.#silentMs, performance.now() - this.lastMs)
   }
 
-  /** Whoever speaks of a newer epoch is right. */
+  /** Adopts the leader if its epoch is newer. */
   learn(leader: number, epoch: number): void {
     if (epoch <= this.#leaderEpoch) return
     if (this.#leaderEpoch >= 0) this.leaderChanges++
@@ -103,14 +105,15 @@ export class Writer {
     if (offset <= before) {
       const { topic, partition } = this.target
       throw new Error(
-        `record ${this.offsets.length} of ${topic}-${partition} was acknowledged at ${offset}, the one before it at ${before}`
+        `record ${this.offsets.length} of ${topic}-${partition} was acknowledged at ${offset}, but the ` +
+          `previous record at ${before}`
       )
     }
     this.offsets.push(offset)
   }
 }
 
-/** One record on its way: asked of the leader, and of whoever may know a newer one. */
+/** One in-flight record. It is sent to the leader, and to nodes that may know a newer leader. */
 class Question {
   readonly answered: Promise<number | undefined>
   readonly #writer: Writer
@@ -162,17 +165,17 @@ class Question {
     if (answer === undefined) return this.#go()
     const { errorCode, baseOffset, currentLeader } = answer
     if (errorCode === ErrorCode.NONE) {
-      // Who acknowledges leads, whatever was heard before.
+      // A node that acknowledges is the leader, whatever earlier responses said.
       this.#writer.leader = node
       return this.#end(() => this.#settle(baseOffset))
     }
     const isSickDisk = errorCode === ErrorCode.KAFKA_STORAGE_ERROR && this.#writer.expectsSickDisks
     if (!PASSING.has(errorCode) && !isSickDisk) {
       const { topic, partition } = this.#writer.target
-      const what = `node ${node + 1} refuses record ${this.#writer.offsets.length} of ${topic}-${partition}`
+      const what = `node ${node + 1} rejected record ${this.#writer.offsets.length} of ${topic}-${partition}`
       return this.#end(() => this.#fail(new Error(`${what} with ${errorName(errorCode)}`)))
     }
-    // One that is cut off denies that it leads, and knows nobody else: all are asked in turn.
+    // An isolated node denies being the leader and knows no other leader, so the writer tries all nodes in rotation.
     if (node === this.#writer.leader) this.#writer.leader = -1
     const before = this.#writer.leader
     if (currentLeader.leaderId > 0) this.#writer.learn(currentLeader.leaderId - 1, currentLeader.leaderEpoch)
