@@ -6,8 +6,8 @@
  * The third run stops cleanly, and the fourth starts from its checkpoint. At the end, all expired tombstones must be
  * gone.
  *
- *   node test/durability/cleanEverywhere.ts [--all] [--seed N] [--points N] [--from K] [--to K] [--loss
- *   lost|some|torn|killed]
+ *   node test/durability/cleanEverywhere.ts [--all] [--seed N] [--points N] [--from K] [--to K]
+ *     [--loss lost|some|torn|killed]
  */
 import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"

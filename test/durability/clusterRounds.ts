@@ -9,7 +9,7 @@
  * nodes are killed and `cluster/Disks` compares their disks byte for byte.
  *
  *   npm run kill:cluster -- [--minutes 10 | --rounds N] [--seed N] [--faults kill,sleep] [--stands-ms 40000]
- *   [--partitions 12]
+ *     [--partitions 12]
  */
 import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"

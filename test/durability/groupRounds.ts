@@ -147,7 +147,7 @@ class Rounds implements MemberEvents {
     await Promise.allSettled([this.#producer.disconnect(), this.#admin.disconnect()])
   }
 
-  /** Adds members until each group has between two and seven. */
+  /** Adds members up to a random total, with at least two in each group. */
   #fill(): void {
     const wanted = this.#between(MEMBERS_MIN, MEMBERS_MAX)
     for (const groupId of GROUPS) {

@@ -103,7 +103,7 @@ const stop: Make = (nodes, node) => ({
 const isolate: Make = (nodes, node, random, limits) => {
   const standsMs = stands(random, limits)
   return {
-    kind: "cut off",
+    kind: "isolated",
     text: `${name(node)} is isolated for ${standsMs} ms`,
     standsMs,
     wipes: false,
