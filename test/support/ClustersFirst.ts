@@ -2,7 +2,7 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node"
 
 /** Short files in these folders run clusters for a long time. */
-const LONG = /\/test\/(durability|requirements)\//
+const LONG = /\/test\/(durability|acceptance)\//
 
 export default class ClustersFirst extends BaseSequencer {
   override async sort(files: Array<TestSpecification>): Promise<Array<TestSpecification>> {

@@ -160,7 +160,7 @@ const initialise = async (teller: Teller, resumes: boolean): Promise<void> => {
   if (answer?.errorCode === 0) teller.goOn(answer)
 }
 
-type Step = (teller: Teller) => Promise<void>
+type TransactionStep = (teller: Teller) => Promise<void>
 
 const places = (teller: Teller) => {
   const { random } = teller
@@ -169,7 +169,7 @@ const places = (teller: Teller) => {
   return { name, partitions }
 }
 
-const addPartitions: Step = async (teller) => {
+const addPartitions: TransactionStep = async (teller) => {
   const { transactionalId, producerId, producerEpoch } = teller.producer()
   const topics = [places(teller)]
   const verifyOnly = teller.random.chance(0.5)
@@ -182,7 +182,7 @@ const addPartitions: Step = async (teller) => {
   })
 }
 
-const produce: Step = async (teller) => {
+const produce: TransactionStep = async (teller) => {
   const { random, run } = teller
   const { transactionalId, producerId, producerEpoch } = teller.producer()
   const index = random.below(PARTITIONS)
@@ -203,11 +203,11 @@ const produce: Step = async (teller) => {
     teller.sequences[index] = baseSequence + records.length
 }
 
-const addOffsets: Step = async (teller) => {
+const addOffsets: TransactionStep = async (teller) => {
   await teller.ask(AddOffsetsToTxnApi, { ...teller.producer(), groupId: teller.groupId })
 }
 
-const commitOffsets: Step = async (teller) => {
+const commitOffsets: TransactionStep = async (teller) => {
   const { random } = teller
   const { name, partitions } = places(teller)
   const offsets = partitions.map((partitionIndex) => ({
@@ -221,7 +221,7 @@ const commitOffsets: Step = async (teller) => {
   await teller.ask(TxnOffsetCommitApi, request, teller.versions(TxnOffsetCommitApi, SECOND.offsets))
 }
 
-const look: Step = async (teller) => {
+const look: TransactionStep = async (teller) => {
   const { random } = teller
   const { name } = teller.topic
   // In a cluster, an unknown id has a different coordinator on each side.
@@ -238,7 +238,7 @@ const look: Step = async (teller) => {
   })
 }
 
-const read: Step = async (teller) => {
+const read: TransactionStep = async (teller) => {
   const { random } = teller
   const { name, id } = teller.topic
   const isolationLevel = random.below(2)
@@ -260,7 +260,7 @@ const read: Step = async (teller) => {
   await teller.ask(OffsetFetchApi, { ...group, requireStable: random.chance(0.5), groups: [group] }, { from: 7 })
 }
 
-const end: Step = async (teller) => {
+const end: TransactionStep = async (teller) => {
   const { random } = teller
   const request = { ...teller.producer(), committed: random.chance(0.6) }
   const answer = await teller.ask(EndTxnApi, request, teller.versions(EndTxnApi, SECOND.end))
@@ -276,7 +276,7 @@ const end: Step = async (teller) => {
 }
 
 /** Writes a marker, as an operator does to abort a hanging transaction. The transaction may not be hanging. */
-const mark: Step = async (teller) => {
+const mark: TransactionStep = async (teller) => {
   const { random } = teller
   const { producerId, producerEpoch } = teller
   const topics = [{ name: teller.topic.name, partitionIndexes: random.pick([[0], [1], [0, 1], [0, 9]]) }]
@@ -285,7 +285,7 @@ const mark: Step = async (teller) => {
 }
 
 /** Aborts any open transaction with a valid request. */
-const abort: Step = async (teller) => {
+const abort: TransactionStep = async (teller) => {
   const { transactionalId, producerId, producerEpoch } = teller
   const request = { transactionalId, producerId, producerEpoch, committed: false }
   const answer = await teller.ask(EndTxnApi, request, teller.versions(EndTxnApi, SECOND.end))
@@ -295,7 +295,7 @@ const abort: Step = async (teller) => {
 }
 
 /** Adds the partitions to the transaction, as a v1 client does before it writes. Transactions v2 has no such step. */
-const enrol: Step = async (teller) => {
+const enrol: TransactionStep = async (teller) => {
   if (teller.generation === 2) return
   const { transactionalId, producerId, producerEpoch } = teller
   await teller.ask(
@@ -310,7 +310,7 @@ const enrol: Step = async (teller) => {
   )
 }
 
-const STEPS: ReadonlyArray<readonly [number, Step]> = [
+const STEPS: ReadonlyArray<readonly [number, TransactionStep]> = [
   [6, produce],
   [1, addPartitions],
   [2, addOffsets],
@@ -321,7 +321,7 @@ const STEPS: ReadonlyArray<readonly [number, Step]> = [
   [3, end]
 ]
 
-const step = (random: Prng): Step => {
+const step = (random: Prng): TransactionStep => {
   let at = random.below(STEPS.reduce((sum, [weight]) => sum + weight, 0))
   for (const [weight, one] of STEPS) {
     at -= weight

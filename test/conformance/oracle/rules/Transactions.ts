@@ -32,6 +32,13 @@ export const transactionRules: ReadonlyArray<Rule> = [
       "Clients abort the transaction after either error."
   },
   {
+    api: "ListGroups",
+    path: "groups[]",
+    what: "Kafka lists a group whose only offsets were aborted. chronik-effect does not.",
+    when: ({ kafka }) => /-teller-\d+-group$/.test((kafka as { groupId?: string } | undefined)?.groupId ?? ""),
+    reason: "Kafka keeps the empty group until its next check for expired offsets."
+  },
+  {
     api: "Produce",
     path: "responses.partitionResponses.logStartOffset",
     what:
