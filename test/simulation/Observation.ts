@@ -1,8 +1,10 @@
 /**
- * What the simulated nodes and clients tell the checkers: facts, at the moment they become true. A checker believes nothing
- * else; it keeps its own model and never asks a machine for an opinion of itself (it may read logs on the simulated disks).
+ * The facts that simulated nodes and clients report to the checkers, at the moment they become true. A checker trusts
+ * nothing else: it keeps its own model and never asks a state machine about its own state, although it may read the
+ * logs on the simulated disks.
  *
- * `node`, `incarnation`: one process lifetime. Hashes are of contents (`hash` of a batch covers its records, not its offset).
+ * `node` and `incarnation` identify one process run. Hashes cover contents: a batch's `hash` covers its records, not
+ * its offset.
  */
 import type { Entry } from "../../packages/core/src/raft/Entry.ts"
 import type { Point } from "../../packages/core/src/replication/Point.ts"
@@ -18,7 +20,7 @@ interface AtPartition extends AtNode {
 }
 
 export interface ClientRecord {
-  /** Unique in a run: who wrote it and as which of his records. */
+  /** Unique within a run: the producer and its record number. */
   readonly id: string
   readonly offset: number
 }
@@ -31,7 +33,7 @@ export type Observation =
   | ({ readonly _tag: "RaftRole"; readonly role: string; readonly term: number; readonly lastIndex: number } & AtNode)
   | ({ readonly _tag: "RaftAppended"; readonly entries: ReadonlyArray<Entry>; readonly previousTerm: number } & AtNode)
   | ({ readonly _tag: "RaftSnapshot"; readonly index: number; readonly term: number } & AtNode)
-  /** Applied in order; `command` is the text of what it is. */
+  /** Entries are applied in order. */
   | ({ readonly _tag: "RaftApplied"; readonly entry: Entry } & AtNode)
   | ({ readonly _tag: "RaftCommit"; readonly index: number } & AtNode)
   | ({ readonly _tag: "RaftVoteDurable"; readonly term: number; readonly candidate: number | null } & AtNode)
@@ -60,12 +62,12 @@ export type Observation =
       readonly role: string
       readonly epoch: number
     } & AtPartition)
-  /** A majority has let go of what lies below. */
+  /** A majority has deleted the records below this offset. */
   | ({ readonly _tag: "LogStartHeld"; readonly offset: number } & AtPartition)
-  /** The leader's own marker is committed; its log starts here. */
+  /** The leader's epoch start record is committed. Its log starts at `logStartOffset`. */
   | ({ readonly _tag: "EpochCommitted"; readonly epoch: number; readonly logStartOffset: number } & AtPartition)
   | ({ readonly _tag: "Confirmed"; readonly epoch: number; readonly configVersion: number } & AtPartition)
-  /** The controller's command that elects was applied (once a run: by the first node that applies it). */
+  /** The controller's election command was applied. Checkers use the report of the first node that applies it. */
   | {
       readonly _tag: "Elected"
       readonly topicId: string
@@ -108,12 +110,12 @@ export type Observation =
       readonly topicId: string
       readonly partition: number
       readonly node: number
-      /** The offset that was asked for. */
+      /** The requested offset. */
       readonly offset: number
       readonly records: ReadonlyArray<ClientRecord>
       readonly highWatermark: number
     }
-  /** One operation on the metadata as its client saw it; `end` null: no answer, it may have happened or not. */
+  /** One metadata operation as its client saw it. Without a response, it may or may not have taken effect. */
   | {
       readonly _tag: "MetadataCall"
       readonly client: number

@@ -1,9 +1,10 @@
 /**
- * One simulated run: a cluster of nodes, clients, faults and checkers, built from a seed and its options.
+ * One run of the state machine simulator: a cluster of nodes, clients, faults and checkers, built from a seed and its
+ * options.
  *
- * First the safety phase: faults act, clients work, every checker sees every observation. Then everything heals, clients
- * stop, and the liveness phase begins: within `livenessMs` the cluster must have come to rest as `check/Converged` describes.
- * The result is a function of the seed and the options.
+ * In the safety phase, faults occur, clients work, and every checker sees every observation. Then everything heals, the
+ * clients stop, and the liveness phase starts: within `livenessMs` the cluster must converge as `check/Converged`
+ * describes. The result depends only on the seed and the options.
  */
 import { AssertionError } from "../../packages/core/src/base/Assert.ts"
 import { type Configuration, EMPTY_CONFIGURATION, type Member } from "../../packages/core/src/raft/Entry.ts"
@@ -25,7 +26,7 @@ import { mayWipe } from "./node/Wiping.ts"
 import { startWorkload } from "./workload/Workload.ts"
 
 const CONVERGENCE_CHECK_MS = 50
-/** The first elections happen in peace, so that every run has something to lose. */
+/** The delay before faults start. */
 const QUIET_MS = 0
 
 export const runSimulation: RunSimulation = (seed, options, { trace }) => {
@@ -94,7 +95,7 @@ class Run {
       resume: (node) => at(node).resume(),
       wipe: (node) => at(node).wipe(),
       disk: (node) => at(node).disk,
-      // An operator who removes members does not know at once which disks are lost.
+      // An operator who removes members does not know immediately which disks are lost.
       mayWipe: (node) => this.#options.membershipEveryMs === 0 && !this.#losses!.acts && mayWipe(nodes, node)
     })
     this.#losses = new Losses(kernel, nodes, this.#faults)
@@ -131,7 +132,10 @@ class Run {
       return undefined
     })
     if (end === "events") {
-      throw new Violation("busy loop", `${this.#options.eventsMax} events did not bring the world to ${untilMs} ms`)
+      throw new Violation(
+        "busy loop",
+        `${this.#options.eventsMax} events did not advance the simulation to ${untilMs} ms`
+      )
     }
   }
 }
@@ -165,7 +169,10 @@ const result = (kernel: Kernel, violation: RunResult["violation"]): RunResult =>
   hash: kernel.hash
 })
 
-/** A broken rule, or an assertion of a machine. Anything else is a defect of the simulation or of the code, and no less a failure. */
+/**
+ * Converts an error to a violation: a broken rule or a failed assertion. Any other error is a defect of the simulator
+ * or the code, and also fails the run.
+ */
 const violationOf = (error: unknown, atMs: number): NonNullable<RunResult["violation"]> => {
   if (error instanceof Violation) return { rule: error.rule, message: error.message, atMs }
   if (error instanceof AssertionError) return { rule: `assertion: ${error.message}`, message: error.stack ?? "", atMs }

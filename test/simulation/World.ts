@@ -1,8 +1,8 @@
 /**
- * The parts of a simulated world as they see each other: contracts only.
+ * The interfaces between the parts of a simulation.
  *
- * One event heap, one seed. Time is virtual milliseconds (fractions count). Everything random is drawn from the world's
- * generators, so that a seed is a run. Nothing here knows Effect, sockets or files.
+ * There is one event heap and one seed. Time is in virtual milliseconds, including fractions. All randomness comes from
+ * the simulation's generators, so a seed determines the run. Nothing here uses Effect, sockets or files.
  */
 import type { Prng } from "../../packages/core/src/base/Prng.ts"
 import type { MetadataImage } from "../../packages/core/src/metadata/MetadataImage.ts"
@@ -21,32 +21,41 @@ export interface World {
   readonly seed: number
   readonly random: Prng
   readonly nowMs: () => number
-  /** Runs `action` after a delay. Events of one moment run in the order in which they were made. */
+  /** Runs `action` after a delay. Simultaneous events run in the order in which they were scheduled. */
   readonly after: (delayMs: number, label: string, action: () => void) => Timer
   readonly cancel: (timer: Timer) => void
   readonly observe: (observation: Observation) => void
-  /** One line of the readable history; `node` is its column (-1: the world or a client). Costs nothing when not recorded. */
+  /**
+   * Adds a line to the trace in the column of `node` (-1 for the simulator or a client). Costs nothing if no trace is
+   * recorded.
+   */
   readonly trace: (node: number, text: () => string) => void
-  /** Counts that a state was seen, for the coverage table. */
+  /** Counts an occurrence of a state, for the coverage table. */
   readonly cover: (state: string) => void
   readonly network: Network
 }
 
 export type Lane = "raft" | "replica" | "control" | "client"
 
-/** What the network calls at a node, at most one call at a time. */
+/** The callbacks from the network to a node. Only one runs at a time. */
 export interface Endpoint {
   readonly onMessage: (from: number, lane: Lane, message: unknown) => void
-  /** The connection to `peer` broke: what was in flight either way may be lost. A hint only, it may also come late or never. */
+  /**
+   * Signals that the connection to `peer` broke, so messages in flight in either direction may be lost. It is only a
+   * hint, and may come late or never.
+   */
   readonly onDisconnect: (peer: number) => void
 }
 
 export interface Network {
-  /** May lose, double, delay or reorder, as the faults of the moment say. The message must not be changed afterwards. */
+  /**
+   * Sends a message, which the current faults may lose, duplicate, delay or reorder. The message must not be changed
+   * afterward.
+   */
   readonly send: (from: number, to: number, lane: Lane, message: unknown, bytes: number) => void
-  /** A process starts to listen under its number (nodes and clients share the numbers below 4,096). */
+  /** Starts listening under a node number. Nodes and clients share the numbers below 4,096. */
   readonly attach: (node: number, endpoint: Endpoint) => void
-  /** Its process is gone. Peers that can see it are told a moment later. */
+  /** Signals that the process is gone. Peers that can reach it are notified shortly afterward. */
   readonly detach: (node: number) => void
 }
 
@@ -60,7 +69,7 @@ export interface SimBatch {
   readonly bytes: number
 }
 
-/** What a node's write-ahead log holds, in order. */
+/** A record in a node's write-ahead log. */
 export type DiskRecord =
   | { readonly _tag: "HardState"; readonly hardState: HardState }
   | { readonly _tag: "Entries"; readonly entries: ReadonlyArray<Entry> }
@@ -74,26 +83,29 @@ export type DiskRecord =
     }
   /** The node was added to an existing partition by the metadata entry that ends at `at`; older removals do not concern this log. */
   | { readonly _tag: "Hosted"; readonly topicId: string; readonly partition: number; readonly at: number }
-  /** By the metadata entry that ends at `at` the node no longer holds this replica: its log is gone, its promise stays (rule 11). */
+  /**
+   * The metadata entry that ends at `at` removed this replica from the node. Its log is gone, but its promise stays
+   * (rule 11).
+   */
   | { readonly _tag: "Dropped"; readonly topicId: string; readonly partition: number; readonly at: number }
 
 /**
- * A node's disk. `append` puts records behind what is there; they become durable together with a later sync (flights, at most
- * two under way, in order), which calls `onDurable` with the number of durable records. A crash keeps what is durable and an
- * arbitrary prefix of the rest.
+ * A node's disk. `append` adds records at the end. They become durable with a later sync, which calls `onDurable` with
+ * the number of durable records. At most two syncs are in progress, and they complete in order. A crash keeps the
+ * durable records and an arbitrary prefix of the rest.
  */
 export interface Disk {
   readonly append: (record: DiskRecord) => number
   readonly records: ReadonlyArray<DiskRecord>
   readonly durableCount: number
   readonly crash: () => void
-  /** An empty disk in place of this one. */
+  /** Replaces the disk with an empty one. */
   readonly wipe: () => void
-  /** Who is told, until the next crash. */
+  /** Sets the durability listener until the next crash. */
   readonly attach: (onDurable: (count: number) => void) => void
 }
 
-/** What checkers and workloads may look at. */
+/** The view of a node that checkers and workloads may inspect. */
 export interface NodeView {
   readonly node: number
   readonly up: boolean
@@ -106,9 +118,9 @@ export interface NodeView {
   readonly image: MetadataImage
   readonly replica: (topicId: string, partition: number) => Replica<SimBatch> | undefined
   readonly replicas: () => Iterable<Replica<SimBatch>>
-  /** The partition's log on this node as it stands (enqueued), in order: [baseOffset, endOffset, epoch, batch]. */
+  /** Returns the partition's current log on this node, in order, including batches that are not yet durable. */
   readonly log: (topicId: string, partition: number) => ReadonlyArray<LoggedBatch>
-  /** End offset, by disk: everything below is durable (survives any crash). */
+  /** Returns the part of the log that is durable and survives any crash. */
   readonly durableLog: (
     topicId: string,
     partition: number

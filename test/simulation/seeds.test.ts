@@ -1,6 +1,6 @@
 /**
- * Seeds that once failed, run again for ever, and the first few besides. `seeds.json` holds `{ seed, sets, why }`: what was
- * wrong in a sentence; `sets` pins the options on which the failure hung, so that later draws do not lose it.
+ * Runs the regression seeds, and the first few seeds. `seeds.json` holds `{ seed, sets, why }`: `why` describes the
+ * bug, and `sets` pins the options that the failure depended on, so that later changes to the draws do not lose it.
  */
 import { readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
@@ -12,7 +12,7 @@ interface KeptSeed extends Job {
 }
 
 const FIRST_SEEDS = 25
-/** Faults that did not exist when the seeds were kept. */
+/** Faults that the regression seeds were recorded without. */
 const ADDED_LATER = ["lagsInMove=false"]
 
 const kept = JSON.parse(readFileSync(new URL("./seeds.json", import.meta.url), "utf8")) as ReadonlyArray<KeptSeed>
@@ -24,8 +24,8 @@ const expectToPass = (job: Job): void => {
   expect(result.events).toBeGreaterThan(0)
 }
 
-describe("a kept seed", () => {
-  it("says why it is kept, and is there once", () => {
+describe("a regression seed", () => {
+  it("has a reason and is listed once", () => {
     for (const { why } of kept) expect(why.length).toBeGreaterThan(10)
     expect(new Set(kept.map(({ seed, sets }) => `${seed} ${sets.join(" ")}`)).size).toBe(kept.length)
   })

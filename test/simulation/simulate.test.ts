@@ -1,4 +1,4 @@
-/** The command as a shell runs it, on the tiny world and on one whose seeds fail. */
+/** Runs the command as a shell would, on the tiny simulation and on one whose seeds fail. */
 import { spawnSync } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -16,7 +16,7 @@ const simulate = (...given: ReadonlyArray<string>) => {
   return { status, stdout, stderr }
 }
 
-it("replays a seed with its options, its history and its result", () => {
+it("replays a seed with its options, its trace and its result", () => {
   const given = ["--world", TINY, "--seed", "3", "--set", "voters=3", "--last", "5"]
   const once = simulate(...given)
   expect(once.status).toBe(0)
@@ -26,7 +26,7 @@ it("replays a seed with its options, its history and its result", () => {
   expect(simulate(...given).stdout).toBe(once.stdout)
 })
 
-it("hunts, sums up, warns of what it never saw, and writes the summary", () => {
+it("runs many seeds, summarizes them, warns of unreached states, and writes the summary", () => {
   const folder = mkdtempSync(join(tmpdir(), "simulate-"))
   const json = join(folder, "summary.json")
   const { status, stdout } = simulate("--world", TINY, "--runs", "40", "--from", "1", "--json", json)
@@ -55,7 +55,7 @@ it("fails with the seed, the rule and the command that repeats it", () => {
   expect(stdout).toContain("npm run simulate -- --seed 9 --set voters=3 --set crashWeight=1")
 })
 
-it("goes on behind a failure when told to", () => {
+it("continues after a failure with --keep-going", () => {
   const { status, stdout } = simulate(
     "--world",
     STRANGE,
@@ -89,9 +89,9 @@ it("shrinks a seed", () => {
   expect(stdout).toMatch(/npm run simulate -- --seed 9 .*voters=3/)
 })
 
-it("says what is wrong with the command", () => {
+it("reports invalid arguments", () => {
   for (const [given, problem] of [
-    [[], "say --seed N, --runs N or --minutes M"],
+    [[], "pass --seed N, --runs N or --minutes M"],
     [["--seed", "x"], '--seed needs a number, not "x"'],
     [["--runs", "1", "--set", "voter=3"], 'there is no option "voter"']
   ] as const) {

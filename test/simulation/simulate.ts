@@ -1,18 +1,18 @@
 /**
- * The simulator's command. `npm run simulate:server` runs the server's own layers with the same options.
+ * The simulator's command. `npm run simulate:server` runs the real server layers with the same options.
  *
- *   npm run simulate -- --seed N                one run: its options, the end of its history, its result
+ *   npm run simulate -- --seed N                one run: its options, the end of its trace, its result
  *   npm run simulate -- --seed N --shrink       the simplest options with which it still breaks the same rule
  *   npm run simulate -- --runs N [--from S]     seeds S … S+N-1 on all cores
  *   npm run simulate -- --runs N --seed S       the same
- *   npm run simulate -- --minutes M [--from S]  until the time is over; without --from, seeds that nobody has tried
+ *   npm run simulate -- --minutes M [--from S]  runs for M minutes; without --from, on new seeds
  *
- *   --set key=value   overrides one option (again and again)     --scenario F   a file of such lines
- *   --last N          lines of history                           --json F       writes the summary there
+ *   --set key=value   overrides one option (repeatable)      --scenario F   a file of such overrides
+ *   --last N          lines of the trace to print            --json F       writes the summary to F
  *   --seeds N         the same as --runs N
- *   --keep-going      does not stop at the first failure         --processes P  instead of one a core
+ *   --keep-going      does not stop at the first failure     --processes P  default: one per core
  *
- * Exit code 0: nothing failed; 1: a run failed; 2: the command makes no sense.
+ * Exit codes: 0 if nothing failed, 1 if a run failed, 2 for invalid arguments.
  */
 import { writeFileSync } from "node:fs"
 import { availableParallelism } from "node:os"
@@ -54,14 +54,14 @@ const parse = () => {
   return {
     ...values,
     runs,
-    // With a number of seeds, the one that is named is the first.
+    // With several seeds, --seed names the first.
     ...(many ? { seed: undefined, from: values.from ?? values.seed } : {}),
     world: values.server ? SERVER_WORLD : values.world
   }
 }
 
 const SCRIPTS = { machines: "simulate", server: "simulate:server" } as const
-/** Of the history, where a hunt ends in a failure. */
+/** The lines of the trace to print when a fuzz run ends in a failure. */
 const LINES_OF_FAILURE = 40
 
 type Arguments = ReturnType<typeof parse>
@@ -115,14 +115,14 @@ function* jobsOf(from: number, count: number, sets: ReadonlyArray<string>): Gene
   for (let i = 0; i < count; i++) yield { seed: from + i, sets }
 }
 
-/** Seeds by the second of the start: two hunts do not try the same ones. */
+/** Derives the first seed from the start time, so that two fuzz runs do not try the same seeds. */
 const freshSeed = (): number => Math.floor(Date.now() / 1_000) * 10_000
 
 const huntSeeds = async (given: Arguments, sets: ReadonlyArray<string>): Promise<boolean> => {
   const minutes = given.minutes === undefined ? Number.POSITIVE_INFINITY : number("minutes", given.minutes)
   const count = given.runs === undefined ? Number.POSITIVE_INFINITY : number("runs", given.runs)
   const from = given.from !== undefined ? number("from", given.from) : given.minutes === undefined ? 1 : freshSeed()
-  // An unknown option is said once, and before any process is started.
+  // Report an unknown option once, before any process is started.
   optionsOf({ seed: from, sets })
   say(`seeds from ${from}`)
   const summary = new Summary(given.server ? SERVER_STATES : undefined)
@@ -147,7 +147,7 @@ const huntSeeds = async (given: Arguments, sets: ReadonlyArray<string>): Promise
   if (failed !== undefined) {
     const trace = new Trace(LINES_OF_FAILURE)
     runJob(await loadWorld(given.world), { seed: failed, sets }, trace)
-    say(`the end of the history of seed ${failed}\n${trace.render()}\n`)
+    say(`the end of the trace of seed ${failed}\n${trace.render()}\n`)
   }
   const data = summary.data(seconds())
   say(renderSummary(data))
@@ -162,11 +162,11 @@ const main = async (): Promise<boolean> => {
     const job = { seed: number("seed", given.seed), sets }
     return given.shrink ? shrinkSeed(given, job) : replay(given, job)
   }
-  if (given.runs === undefined && given.minutes === undefined) throw new Error("say --seed N, --runs N or --minutes M")
+  if (given.runs === undefined && given.minutes === undefined) throw new Error("pass --seed N, --runs N or --minutes M")
   return huntSeeds(given, sets)
 }
 
-// An exit takes the child processes along; a signal alone would not.
+// The exit handler kills the child processes, and it does not run on a signal.
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1))
 
 process.exitCode = await main().then(

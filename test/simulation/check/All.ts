@@ -1,4 +1,4 @@
-/** Every checker of a run, in the order in which they are to be told: the shared models first. */
+/** Lists every checker of a run, in the order in which they receive observations: the shared models first. */
 import type { Options } from "../kernel/Options.ts"
 import { machineOptions } from "../node/Machines.ts"
 import type { World } from "../World.ts"
@@ -30,7 +30,7 @@ export const allCheckers = (
     new ElectionSafety(),
     new LogMatching(),
     new RaftCommits(disks),
-    // What is committed is known before clients hear of it.
+    // Commits must be recorded before the clients' observations are checked.
     new PartitionCommits(disks, logs, world.cover),
     new Confirmations(disks, logs, world.cover),
     new Majorities(disks, logs),

@@ -1,9 +1,9 @@
 /**
- * What the machines hold stays within bounds that follow from the options. One node is looked at every `EVERY_EVENTS` events, in
- * turn; what grows without end is seen soon enough.
+ * Checks that the state machines' memory stays within bounds derived from the options. Every `EVERY_EVENTS` events it
+ * checks the next node, which detects unbounded growth soon enough.
  *
- * Of the entries that Raft keeps, those not yet applied are bounded by what the leader admits uncommitted, the others by the
- * cache. A replica keeps its writes that the disk has not finished and the frames on their way to its peers.
+ * Raft's unapplied entries are bounded by the leader's limit on uncommitted bytes, and the other entries by the cache.
+ * A replica holds its unfinished disk writes and its in-flight append requests.
  */
 import type { RaftOptions } from "../../../packages/core/src/raft/RaftOptions.ts"
 import type { ReplicaOptions } from "../../../packages/core/src/replication/Assignment.ts"
@@ -12,7 +12,7 @@ import type { NodeView } from "../World.ts"
 import { type Checker, type ClusterView, partitionKey, Violation } from "./Checker.ts"
 
 const EVERY_EVENTS = 64
-/** Writes that are durable while their node has not been told yet (it is busy or was paused). */
+/** The allowance for writes that are durable but not yet reported to their node, which is busy or was paused. */
 const UNTOLD_WRITES_MAX = 256
 const ENTRY_BYTES_MAX = 4_096
 
@@ -90,5 +90,5 @@ export class BoundedMemory implements Checker {
   }
 }
 
-/** What an entry counts beside its payload. */
+/** The size that an entry counts in addition to its payload. */
 const ENTRY_OVERHEAD_BYTES = 32

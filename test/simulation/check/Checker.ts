@@ -1,10 +1,11 @@
 /**
- * What a checker is. It watches the observations of one run, keeps a model of its own, and throws a `Violation` at the first
- * observation that the model does not allow. It believes no machine's opinion of itself: where it needs a log it reads what lies
- * on the simulated disks (`DiskModel`).
+ * The checker interface. A checker watches the observations of one run, keeps its own model, and throws a `Violation`
+ * at the first observation that the model does not allow. It does not trust the state machines: if it needs a log, it
+ * reads the simulated disks (`DiskModel`).
  *
- * An observation is made in the event in which it becomes true. `Truncated` and `Reset` are made before their record is appended to
- * the disk, so that what they take away can be looked at; `Leads`, `Elected` and every watermark after the records they rest on.
+ * An observation is made in the event in which it becomes true. `Truncated` and `Reset` are observed before their
+ * record is appended to the disk, so that the removed data can be inspected. `Leads`, `Elected` and watermarks are
+ * observed after the records that they depend on.
  */
 import type { Observation } from "../Observation.ts"
 import type { NodeView } from "../World.ts"
@@ -12,13 +13,13 @@ import type { NodeView } from "../World.ts"
 export interface Checker {
   readonly name: string
   observe(observation: Observation): void
-  /** After each event of the heap. */
+  /** Called after each event. */
   afterEvent?(): void
-  /** The run is over: it has settled after healing, or the deadline for that has passed. */
+  /** Called at the end of the run, when the cluster has converged after healing or the deadline has passed. */
   final?(view: ClusterView): void
 }
 
-/** The nodes as checkers may look at them. */
+/** The nodes as checkers may inspect them. */
 export interface ClusterView {
   /** Ids of all nodes, up or down, in order. */
   readonly nodes: ReadonlyArray<number>
@@ -27,7 +28,7 @@ export interface ClusterView {
 
 export class Violation extends Error {
   override readonly name = "Violation"
-  /** Name of the broken rule: stable, it is what a shrunk run must break as well. */
+  /** The stable name of the broken rule. A shrunk run must break the same rule. */
   readonly rule: string
 
   constructor(rule: string, message: string) {
@@ -38,6 +39,6 @@ export class Violation extends Error {
 
 export const partitionKey = (topicId: string, partition: number): string => `${topicId}-${partition}`
 
-/** One process lifetime. */
+/** Returns the key of one process run. */
 export const lifeOf = (at: { readonly node: number; readonly incarnation: number }): string =>
   `${at.node}#${at.incarnation}`

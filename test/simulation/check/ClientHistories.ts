@@ -1,11 +1,11 @@
 /**
- * What clients were told, against the committed logs.
+ * Checks the responses that clients received against the committed logs.
  *
- * - Acknowledged with acks=all: the record is committed at that offset when the answer comes, and for ever. With acks=1: it may
- *   vanish in a fail-over, but it is never at another offset.
- * - A record is only ever acknowledged at one offset.
- * - A fetch returns what is committed at those offsets, without a hole from the one that was asked for, nothing beyond; and it
- *   hides nothing: an empty answer below the high watermark that it names is one.
+ * - A record acknowledged with acks=all is committed at that offset when the response arrives, and stays there. With
+ *   acks=1 it may vanish in a failover, but never appears at another offset.
+ * - A record is acknowledged at only one offset.
+ * - A fetch returns the committed records from the requested offset on, without gaps and without uncommitted records.
+ *   It hides nothing, so an empty response below its own high watermark is a violation.
  */
 import type { Observation } from "../Observation.ts"
 import { type Checker, partitionKey, Violation } from "./Checker.ts"
@@ -24,7 +24,7 @@ export class AcknowledgedRecords implements Checker {
     if (o._tag === "ProduceSent") {
       const partition = partitionKey(o.topicId, o.partition)
       for (const id of o.ids) {
-        // A mistake of the clients here: all that is said of records rests on their names.
+        // This would be a bug in the simulated clients. All record checks rely on unique ids.
         if (this.#sentTo.has(id))
           throw new Violation("record-sent-twice", `client ${o.client} sends ${id} a second time`)
         this.#sentTo.set(id, partition)
@@ -58,8 +58,8 @@ export class AcknowledgedRecords implements Checker {
   }
 
   #lost(log: CommittedLog, at: string, id: string, offset: number): never {
-    const there = log.recordAt(offset) ?? `nothing, committed is up to ${log.endOffset}`
-    const text = `${log.key}: ${id} is acknowledged at ${offset} (${at}), committed there is ${there}`
+    const there = log.recordAt(offset) ?? `nothing, the log is committed up to ${log.endOffset}`
+    const text = `${log.key}: ${id} is acknowledged at ${offset} (${at}), but the committed record there is ${there}`
     throw new Violation("acknowledged-not-committed", text)
   }
 }
@@ -77,7 +77,7 @@ export class Reads implements Checker {
     const log = this.#logs.of(o.topicId, o.partition)
     const at = `${log.key}: client ${o.client} reads from ${o.offset} at node ${o.node}`
     if (o.highWatermark > log.endOffset && log.uncleanEpoch < 0) {
-      const text = `${at} and is told the high watermark ${o.highWatermark}, committed is up to ${log.endOffset}`
+      const text = `${at} and gets the high watermark ${o.highWatermark}, but the log is committed up to ${log.endOffset}`
       throw new Violation("read-beyond-committed", text)
     }
     if (o.records.length === 0 && o.offset < o.highWatermark) {
@@ -85,12 +85,12 @@ export class Reads implements Checker {
     }
     let due = o.offset
     for (const { id, offset } of o.records) {
-      if (offset !== due) throw new Violation("read-hole", `${at} and gets offset ${offset} where ${due} is due`)
+      if (offset !== due) throw new Violation("read-hole", `${at} and gets offset ${offset} instead of ${due}`)
       due++
       const committed = log.recordAt(offset)
       // A leader from before an unclean election may still serve what was committed then.
       if (committed === id || log.exempt.get(id) === offset) continue
-      const text = `${at} and gets ${id} at ${offset}, committed there is ${committed ?? "nothing"}`
+      const text = `${at} and gets ${id} at ${offset}, but the committed record there is ${committed ?? "nothing"}`
       throw new Violation(committed === undefined ? "read-beyond-committed" : "read-other-content", text)
     }
     if (due > o.highWatermark && o.records.length > 0) {

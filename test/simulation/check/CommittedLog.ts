@@ -1,10 +1,10 @@
 /**
- * The committed log of one partition: what some leader's high watermark has covered, in offset order. It only grows, and what
- * comes must fit behind what is there, so an offset never gets other content, a record never a second offset, and a producer's
- * sequence numbers never a gap or another order.
+ * The committed log of one partition: everything that any leader's high watermark has covered, in offset order. It only
+ * grows, and each batch must follow the previous one. So an offset never changes its content, a record never gets a
+ * second offset, and a producer's sequence numbers stay in order without gaps.
  *
- * An unclean election cuts it to what the unclean leader holds (rule 21). The records that it loses are exempt from then on, as
- * is everything that leaders of older epochs still commit.
+ * An unclean election truncates it to the unclean leader's log (rule 21). The lost records are exempt from the checks
+ * from then on, as is everything that leaders of older epochs still commit.
  */
 import type { Observation } from "../Observation.ts"
 import type { LoggedBatch } from "../World.ts"
@@ -32,14 +32,14 @@ export class CommittedLog {
   readonly key: string
   readonly batches: Array<LoggedBatch> = []
   endOffset = 0
-  /** The newest epoch that began by an unclean election; -1: none did. */
+  /** The newest epoch that started with an unclean election, or -1 if there is none. */
   uncleanEpoch = -1
-  /** Where that epoch began, and how much of what lies before it was committed beside it, by the epoch before. */
+  /** The start offset of that epoch, and how much of the log before it the previous epoch committed concurrently. */
   uncleanStart = 0
   endBeside = 0
-  /** Where a client was told that its record lies, whatever the acks were. */
+  /** The offset at which each record was acknowledged, with any acks setting. */
   readonly acknowledged = new Map<string, number>()
-  /** Records that an unclean election lost or that were committed beside it, with their offsets there. */
+  /** The records that an unclean election lost or that were committed on the old branch, with their offsets there. */
   readonly exempt = new Map<string, number>()
   readonly #offsets = new Map<string, number>()
   #sequences = new Map<number, Sequence>()
@@ -48,7 +48,7 @@ export class CommittedLog {
     this.key = key
   }
 
-  /** Place in `batches` of the first one that ends behind `offset`. */
+  /** Returns the index in `batches` of the first batch that ends after `offset`. */
   indexOf(offset: number): number {
     let low = 0
     let high = this.batches.length
@@ -74,7 +74,7 @@ export class CommittedLog {
     if (batch.baseOffset !== this.endOffset) {
       throw new Violation(
         "committed-hole",
-        `${this.key} commits ${describeBatch(batch)} where ${this.endOffset} is due`
+        `${this.key} commits ${describeBatch(batch)}, but the next offset is ${this.endOffset}`
       )
     }
     for (let i = 0; i < batch.batch.ids.length; i++) this.#record(batch.batch.ids[i]!, batch.baseOffset + i)
@@ -93,29 +93,31 @@ export class CommittedLog {
     }
     const told = this.acknowledged.get(id)
     if (told !== undefined && told !== offset && !this.exempt.has(id)) {
-      throw new Violation("record-moved", `${this.key} commits ${id} at ${offset}, its client was told ${told}`)
+      throw new Violation("record-moved", `${this.key} commits ${id} at ${offset}, but it was acknowledged at ${told}`)
     }
     this.#offsets.set(id, offset)
     this.exempt.delete(id)
   }
 
-  /** A producer's batches: epochs never fall, each begins with sequence 0, and each batch follows the one before it. */
+  /**
+   * Checks a producer's batches: epochs never decrease, each epoch starts at sequence 0, and sequences are consecutive.
+   */
   #sequence({ batch, baseOffset }: LoggedBatch): void {
     const { producerId, producerEpoch, baseSequence } = batch
     if (producerId < 0) return
     const last = this.#sequences.get(producerId)
     const due = last?.epoch === producerEpoch ? last.next : 0
-    // After an unclean election nobody knows what the producer had sent before.
+    // After an unclean election, the producer's earlier batches are unknown.
     const known = last !== undefined || this.uncleanEpoch < 0
     if (known && (baseSequence !== due || producerEpoch < (last?.epoch ?? 0))) {
       const text = `producer ${producerId} has sequence ${baseSequence} of epoch ${producerEpoch} at ${baseOffset}`
-      const after = last === undefined ? "first of all" : `after ${last.next - 1} of epoch ${last.epoch}`
+      const after = last === undefined ? "as its first batch" : `after ${last.next - 1} of epoch ${last.epoch}`
       throw new Violation("producer-sequence", `${this.key}: ${text}, ${after}`)
     }
     this.#sequences.set(producerId, { epoch: producerEpoch, next: baseSequence + batch.ids.length })
   }
 
-  /** An unclean leader of `epoch` begins with this log. */
+  /** Records that an unclean leader starts `epoch` with this log. */
   beginUnclean(epoch: number, batches: ReadonlyArray<LoggedBatch>, startOffset: number, endOffset: number): void {
     this.uncleanEpoch = Math.max(this.uncleanEpoch, epoch)
     this.uncleanStart = endOffset
@@ -133,7 +135,7 @@ export class CommittedLog {
         this.#exempt(id, lost.baseOffset + i)
       })
     }
-    // What was acknowledged at the leader alone may be behind the cut as well.
+    // Records that only the leader acknowledged may have been truncated too.
     for (const [id, offset] of this.acknowledged) if (!this.#offsets.has(id)) this.#exempt(id, offset)
     this.endOffset = this.batches.at(-1)?.endOffset ?? 0
     this.#sequences = new Map()
@@ -144,7 +146,7 @@ export class CommittedLog {
     }
   }
 
-  /** A leader of an epoch from before the unclean one commits on: its branch is lost, and its records are exempt. */
+  /** Records a commit by a leader from before the unclean epoch. Its branch is lost, so its records are exempt. */
   lose(batch: LoggedBatch): void {
     batch.batch.ids.forEach((id, i) => {
       if (!this.#offsets.has(id)) this.#exempt(id, batch.baseOffset + i)
@@ -160,7 +162,7 @@ export class CommittedLog {
   }
 }
 
-/** All partitions' committed logs; those who extend and those who only ask share them. */
+/** The committed logs of all partitions, shared by the checkers that extend them and those that read them. */
 export class CommittedLogs {
   readonly #logs = new Map<string, CommittedLog>()
 

@@ -1,10 +1,10 @@
 /**
- * Changes of the counted replicas, one behind the other (rule 17).
+ * Checks that the counted replicas change one step at a time (rule 17).
  *
- * - What a leader confirms is so: a majority of the replicas counted in that version holds everything that was ever committed, and
- *   the marker of the leader's epoch, on its disks.
- * - The counted replicas change only under a version that its leader has confirmed in the current epoch; or they lose one that
- *   is given up, where the others are no majority (I5).
+ * - A leader's confirmation is true: a majority of the replicas counted in that version durably holds everything ever
+ *   committed, and the start record of the leader's epoch.
+ * - The counted replicas change only from a version that the leader has confirmed in the current epoch. The exception
+ *   is the removal of a lost replica when the others are not a majority.
  */
 import type { MetadataImage, PartitionImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import { countedReplicas } from "../../../packages/core/src/metadata/Replicas.ts"
@@ -30,7 +30,7 @@ export class Confirmations implements Checker {
   readonly #cover: (state: string) => void
   /** `<partition> <epoch> <config version>` */
   readonly #confirmed = new Set<string>()
-  /** As the newest image has it. */
+  /** By partition: the version in the newest image. */
   readonly #versions = new Map<string, Version>()
   readonly #images = new Map<number, MetadataImage>()
   #offset = 0
@@ -65,7 +65,8 @@ export class Confirmations implements Checker {
     const log = this.#logs.of(o.topicId, o.partition)
     this.#confirmed.add(`${log.key} ${o.epoch} ${o.configVersion}`)
     const partition = this.#view.node(o.node).image.topicById(o.topicId)?.partitions[o.partition]
-    // The turn has brought more than this version, or others are already in a later epoch, where nobody asks for this one.
+    // Skip if this event applied more than this version, or if other nodes are already in a later epoch, where it no
+    // longer matters.
     if (partition?.configVersion !== o.configVersion || o.epoch < (this.#versions.get(log.key)?.epoch ?? 0)) return
     const counted = countedReplicas(partition)
     const holding = counted.filter(({ node, directoryId }) =>
@@ -73,7 +74,7 @@ export class Confirmations implements Checker {
     )
     if (holding.length * 2 > counted.length) return this.#cover("check.confirmed")
     const nodes = (replicas: typeof counted) => replicas.map(({ node }) => node).join(" ")
-    const text = `(${o.epoch}, ${log.endOffset}) lies durably on [${nodes(holding)}] of [${nodes(counted)}]`
+    const text = `(${o.epoch}, ${log.endOffset}) is durable on [${nodes(holding)}] of [${nodes(counted)}]`
     throw new Violation(
       "confirmed-without-quorum",
       `${log.key}: node ${o.node} confirms version ${o.configVersion}: ${text}`
@@ -90,14 +91,14 @@ export class Confirmations implements Checker {
       .sort((a, b) => a - b)
       .join(" ")
     this.#versions.set(key, { epoch, configVersion, counted, replicas })
-    // A learner that comes is a version, and needs no confirmation.
+    // Adding a learner raises the version but needs no confirmation.
     if (before === undefined || before.counted === counted) return
-    // Several commands in one event: nobody saw what was between them.
+    // Several commands were applied in one event, so the intermediate versions were not observed.
     if (configVersion !== before.configVersion + 1 || before.epoch !== epoch) return
     if (this.#confirmed.has(`${key} ${epoch} ${before.configVersion}`)) return this.#cover("check.set change confirmed")
     const left = replicas.length < before.replicas.length ? fewLeft(metadata, before.replicas) : undefined
     if (left?.every(({ node }) => image.replicas.includes(node))) return this.#cover("check.replica abandoned")
-    const text = `the counted replicas change from version ${before.configVersion} of epoch ${epoch}, which nobody has confirmed`
+    const text = `the counted replicas change from version ${before.configVersion} of epoch ${epoch}, which was never confirmed`
     throw new Violation("set-changed-unconfirmed", `${key}: ${text}`)
   }
 }

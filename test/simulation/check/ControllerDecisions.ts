@@ -1,13 +1,13 @@
 /**
- * What controllers decide, against the image that it was decided for.
+ * Checks each controller decision against the image that it was made for.
  *
- * - Whoever is elected is registered with the disk that was counted, and not fenced (rules 13 and 18). A majority of the counted
- *   replicas has promised the epoch, durably (rules 10 and 26), or as many as meet every majority where the others are given up
- *   (I5); unclean elections come only where they are allowed (rule 21).
+ * - An elected node is registered with the disk that was counted, and is not fenced (rules 13 and 18). A majority of
+ *   the counted replicas has durably promised the epoch (rules 10 and 26), or enough to intersect every majority if the
+ *   others are lost. Unclean elections occur only if they are allowed (rule 21).
  * - A counted replica stays on its disk until it is removed (rule 18).
- * - No in-sync set holds a node that is fenced, or that is back with another disk (rules 18 and 30).
- * - A node that was neither down nor asleep is not fenced (rule 16). Judged only where messages are quick, none is lost and no node
- *   leaves the metadata quorum: elsewhere a controller may be right not to have heard of it.
+ * - No in-sync set contains a node that is fenced or has returned with another disk (rules 18 and 30).
+ * - A node that was neither down nor paused is not fenced (rule 16). This is checked only if messages are fast and
+ *   reliable and no node leaves the metadata quorum. Otherwise a controller may legitimately miss heartbeats.
  */
 import { decodeCommand } from "../../../packages/core/src/metadata/CommandCodec.ts"
 import type { MetadataImage, PartitionImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
@@ -23,14 +23,14 @@ import { fewLeft } from "./GivenUp.ts"
 const LINK_FAULTS = ["oneWay", "partition", "isolate", "bridge", "ring", "slowLink", "reset"] as const
 const LINK_BIASES: ReadonlyArray<Options["bias"]> = ["isolateLeader", "isolateReassigned", "muteLeader", "figure8"]
 
-/** Heartbeats come within their interval, whatever the node's disk does. */
+/** Whether heartbeats always arrive within their interval, regardless of the node's disk. */
 const isQuick = (options: Options): boolean =>
   options.lossChance + options.tailChance + options.membershipEveryMs + options.wipesMax === 0 &&
   !options.wipesInMove &&
   !options.lagsInMove &&
   !options.removesNode &&
   options.delayMs + options.jitterMs <= 3 &&
-  // A node that starts is heard when its registration is committed.
+  // A starting node's heartbeats count once its registration is committed.
   options.fsyncTailChance + options.slowDiskWeight === 0 &&
   options.fsyncMs + options.fsyncJitterMs <= 12 &&
   options.bias !== "slowDisk" &&
@@ -44,14 +44,14 @@ export class ControllerDecisions implements Checker {
   readonly #options: Options
   readonly #nowMs: () => number
   readonly #quick: boolean
-  /** When each node was last seen down or asleep; a node that is not in here never was. */
+  /** By node: the last time it was down or paused. Absent if it never was. */
   readonly #awayMs = new Map<number, number>()
   readonly #elected = new Map<string, number>()
   readonly #images = new Map<number, MetadataImage>()
-  /** Of the newest image. */
+  /** The partitions of the newest image. */
   readonly #partitions = new Map<string, PartitionImage>()
   #offset = 0
-  /** The newest entry of the metadata log that anybody has appended: only its leader is first. */
+  /** The newest entry that any node has appended to the metadata log. The leader always appends it first. */
   #term = 0
   #index = 0
 
@@ -93,7 +93,7 @@ export class ControllerDecisions implements Checker {
     if (before === undefined || before.configVersion !== partition.configVersion) return
     for (const { node, directoryId } of countedReplicas(before)) {
       const now = partition.directories[partition.replicas.indexOf(node)]
-      // Until its node registers, nobody knows where a replica lies.
+      // A replica's directory is unknown until its node registers.
       if (directoryId === "" || now === directoryId) continue
       throw new Violation(
         "counted-on-another-disk",
@@ -102,7 +102,7 @@ export class ControllerDecisions implements Checker {
     }
   }
 
-  /** Told by each node; the first has just applied the command and nothing after it. */
+  /** Checks an election. Every node reports it, and the first has just applied the command and nothing after it. */
   #electedLeader(o: Of<"Elected">): void {
     const key = partitionKey(o.topicId, o.partition)
     if (o.leader < 0 || o.epoch <= (this.#elected.get(key) ?? -1)) return
@@ -129,7 +129,7 @@ export class ControllerDecisions implements Checker {
   #promised(who: string, o: Of<"Elected">, partition: PartitionImage, image: MetadataImage): void {
     const counted = countedReplicas(partition)
     const promised = counted.filter(({ node, directoryId }) => {
-      // A disk that is gone tells nothing; it may have promised before.
+      // A lost disk cannot be checked, and may have promised before it was lost.
       if (this.#view.node(node).directoryId !== directoryId) return true
       return this.#disks.durablePartition(node, directoryId, o.topicId, o.partition).promised >= o.epoch
     })
@@ -138,7 +138,7 @@ export class ControllerDecisions implements Checker {
     if (meetsEach && fewLeft(image, counted)?.every((replica) => promised.includes(replica))) return
     const nodes = (replicas: typeof counted) => replicas.map(({ node }) => node).join(" ")
     const text = `of [${nodes(counted)}] only [${nodes(promised)}] have promised it durably`
-    throw new Violation("elected-without-promises", `${who} leads an epoch of which ${text}`)
+    throw new Violation("elected-without-promises", `${who} leads although ${text}`)
   }
 
   #inSync(key: string, partition: PartitionImage, image: MetadataImage): void {
@@ -146,7 +146,7 @@ export class ControllerDecisions implements Checker {
     for (const node of isr) {
       const broker = image.brokers.get(node)
       const directoryId = directories[replicas.indexOf(node)]
-      // Taken at its leader's word until it has registered.
+      // The leader's report is trusted until the node has registered.
       if (broker === undefined || (!broker.fenced && broker.directoryId === directoryId)) continue
       const why = broker.fenced ? "is fenced" : `runs on ${broker.directoryId} and not on ${directoryId}`
       throw new Violation(
@@ -156,7 +156,7 @@ export class ControllerDecisions implements Checker {
     }
   }
 
-  /** Judged when it is decided: it may be committed by a later leader, when the node is back. */
+  /** Checks a fencing when it is proposed, because a later leader may commit it after the node is back. */
   #proposed({ term, index, kind, payload }: Entry): void {
     if (term < this.#term || (term === this.#term && index <= this.#index)) return
     this.#term = term
@@ -166,9 +166,9 @@ export class ControllerDecisions implements Checker {
     if (command._tag !== "FenceNode" || !command.fenced) return
     const awayMs = this.#awayMs.get(command.nodeId)
     const goneMs = awayMs === undefined ? Number.POSITIVE_INFINITY : this.#nowMs() - awayMs
-    // Its session, and as long again to find the controller.
+    // Allow one session timeout, and as long again to find the controller.
     if (goneMs <= 2 * this.#options.nodeSessionMs + this.#options.electionTimeoutMs) return
-    const text = `node ${command.nodeId} is fenced, though it was up and awake for ${goneMs.toFixed(0)} ms`
+    const text = `node ${command.nodeId} is fenced, although it was running for ${goneMs.toFixed(0)} ms`
     throw new Violation("fenced-alive", text)
   }
 }

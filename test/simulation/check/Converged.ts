@@ -1,9 +1,9 @@
 /**
- * Whether a healed cluster has come to rest: everything that must be equal is equal, everybody who should lead leads, and
- * nobody waits for anything.
+ * Checks whether a healed cluster has converged: all replicated state is equal, every elected leader leads, and no
+ * request is waiting.
  *
- * The logs are compared as they lie on the disks. What a machine says of itself is asked only where rest itself is the question
- * (roles, watermarks, queues), and then by every node for itself.
+ * Logs are compared as they are on the disks. The state machines are asked only for roles, watermarks and queues, and
+ * each node only about itself.
  */
 import type { MetadataImage, PartitionImage, TopicImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import { encodeSnapshot } from "../../../packages/core/src/metadata/Snapshot.ts"
@@ -15,7 +15,7 @@ import { describeBatch, sameBatch } from "./CommittedLog.ts"
 import { DiskModel, type Fold, type PartitionFold } from "./DiskModel.ts"
 import { sameBytes, sameEntry } from "./LogMatching.ts"
 
-/** What is missing, the first of it; undefined when nothing is. */
+/** Returns the first reason why the cluster has not converged, or undefined if it has. */
 export const converged = (view: ClusterView, options: Pick<WorkloadOptions, "topics">): string | undefined => {
   const nodes = view.nodes.map((node) => view.node(node))
   const quiet = processesMissing(nodes) ?? raftMissing(nodes)
@@ -63,10 +63,10 @@ const raftMissing = (nodes: ReadonlyArray<NodeView>): string | undefined => {
     return `the metadata log has a member ${node} (${directoryId}) that is gone`
   }
   for (const { node, raft } of nodes) {
-    if (!members.some((member) => member.node === node)) return `node ${node} is no member of the metadata log`
+    if (!members.some((member) => member.node === node)) return `node ${node} is not a member of the metadata log`
     const { commitIndex, appliedIndex, memory } = raft!
     if (raft!.term !== term) return `node ${node} is in term ${raft!.term}, the leader in ${term}`
-    if (raft!.leader?.node !== leader.node) return `node ${node} takes ${raft!.leader?.node} for the leader`
+    if (raft!.leader?.node !== leader.node) return `node ${node} considers ${raft!.leader?.node} the leader`
     if (raft!.lastIndex !== lastIndex || commitIndex !== lastIndex || appliedIndex !== lastIndex) {
       return `node ${node} has applied ${appliedIndex} and committed ${commitIndex} of ${raft!.lastIndex}, leader ${lastIndex}`
     }
@@ -86,8 +86,8 @@ const imagesMissing = (nodes: ReadonlyArray<NodeView>): string | undefined => {
 // --- partitions
 
 /**
- * Fewer than half of its counted disks are left, so no election is safe (rule 26). Half of them are enough: one of two replicas must
- * take over by itself (rule 36).
+ * Whether fewer than half of the partition's counted disks are left, so that no election is safe (rule 26). Half is
+ * enough: one of two replicas must take over by itself (rule 36).
  */
 const isBeyondRepair = (view: ClusterView, { replicas, directories, adding }: PartitionImage): boolean => {
   const counted = replicas.map((node, i) => ({ node, directoryId: directories[i]! }))
@@ -104,8 +104,8 @@ const assignmentMissing = (
 ): string | undefined => {
   const { leader, leaderEpoch, replicas, directories, isr, adding, removing } = partition
   if (adding.length + removing.length > 0) return `adding ${adding.join(" ")}, removing ${removing.join(" ")}`
-  if (leader < 0) return "nobody leads it"
-  if (!replicas.includes(leader)) return `its leader ${leader} is no replica`
+  if (leader < 0) return "it has no leader"
+  if (!replicas.includes(leader)) return `its leader ${leader} is not a replica`
   for (const [i, node] of replicas.entries()) {
     if (view.node(node).directoryId !== directories[i]) return `the disk ${directories[i]} of replica ${node} is gone`
     if (image.brokers.get(node)?.fenced !== false) return `replica ${node} is fenced`
@@ -129,10 +129,11 @@ const replicasMissing = (view: ClusterView, topic: TopicImage, partition: Partit
     if (epoch !== partition.leaderEpoch) return `node ${node} is in epoch ${epoch} of ${partition.leaderEpoch}`
     if (promised > epoch) return `node ${node} has promised ${promised}, the epoch is ${epoch}`
     if (logEndOffset !== end) return `node ${node} ends at ${logEndOffset}, the leader at ${end}`
-    // A follower that restarted while nothing was written has heard of no watermark yet, and nobody waits for it (rule 23).
+    // A follower that restarted while nothing was written has not received a high watermark yet, and nothing waits for
+    // it (rule 23).
     const unheard = replica.role === "follower" && replica.verified === undefined
     if (highWatermark !== end && !unheard) return `the high watermark of node ${node} is ${highWatermark} of ${end}`
-    // What the leader has deleted must be gone everywhere, or the next leader brings it back.
+    // Deleted records must be gone everywhere, or the next leader would bring them back.
     if (replica.logStartOffset !== start && !unheard) {
       return `node ${node} starts at ${replica.logStartOffset}, the leader at ${start}`
     }
@@ -152,7 +153,7 @@ const hostingMissing = (nodes: ReadonlyArray<NodeView>): string | undefined => {
   return undefined
 }
 
-// --- logs, by the disks
+// --- logs on disk
 
 const logsMissing = (view: ClusterView, partitions: ReadonlyArray<Placed>): string | undefined => {
   const disks = new DiskModel(view)
@@ -201,7 +202,7 @@ const partitionLogsMissing = (a: PartitionFold, b: PartitionFold): string | unde
   return undefined
 }
 
-/** What the node serves from is what its disk has. */
+/** Checks that the log that the node serves equals the log on its disk. */
 const servedMissing = (
   view: NodeView,
   topic: TopicImage,
@@ -212,6 +213,6 @@ const servedMissing = (
   const held = fold.batches.slice(fold.indexOf(fold.startOffset))
   const differs = served.length !== held.length || served.some((batch, i) => !sameBatch(batch, held[i]!))
   return differs
-    ? `node ${view.node} serves ${served.length} batches, its disk has ${held.length}, or others`
+    ? `node ${view.node} serves ${served.length} batches, which differ from the ${held.length} on its disk`
     : undefined
 }

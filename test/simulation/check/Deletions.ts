@@ -1,9 +1,10 @@
 /**
- * What was deleted stays deleted: once a leader has said that a majority holds a log start, no later leader shows records below it, from
- * when its own epoch is committed. An unclean election may bring them back (rule 21).
+ * Checks that deleted records stay deleted: once a leader has reported that a majority holds a log start offset, no
+ * later leader serves records below it after its own epoch is committed. An unclean election may bring them back (rule
+ * 21).
  *
- * "Later" goes by epochs, not by time: a node that was cut off applies old elections when it comes back, and takes up an office that
- * has ended long ago for the moment until it applies the next one.
+ * "Later" refers to epochs, not time: a node that was isolated applies old elections when it returns, and briefly leads
+ * an epoch that ended long ago until it applies the next one.
  */
 import type { Observation } from "../Observation.ts"
 import { type Checker, partitionKey, Violation } from "./Checker.ts"
@@ -11,7 +12,7 @@ import { type Checker, partitionKey, Violation } from "./Checker.ts"
 export class Deletions implements Checker {
   readonly name = "deletions"
   readonly #cover: (state: string) => void
-  /** The greatest log start that a majority holds, and the greatest epoch in which that was said. */
+  /** The highest log start offset that a majority holds, and the highest epoch in which it was reported. */
   readonly #held = new Map<string, { readonly offset: number; readonly epoch: number }>()
   /** By partition and node: the epoch in which it leads. */
   readonly #leads = new Map<string, number>()
@@ -35,7 +36,9 @@ export class Deletions implements Checker {
       if (o.epoch < held.epoch) return this.#cover("check.deleted, and a leader of before")
       if (held.offset > 0) this.#cover("check.deleted before a fail-over")
       if (o.logStartOffset >= held.offset) return
-      const text = `${key}: node ${o.node} leads epoch ${o.epoch} from ${o.logStartOffset}, deleted is up to ${held.offset}`
+      const text =
+        `${key}: node ${o.node} leads epoch ${o.epoch} from ${o.logStartOffset}, but records up to ` +
+        `${held.offset} were deleted`
       throw new Violation("deleted-comes-back", text)
     }
   }

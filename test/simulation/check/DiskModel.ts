@@ -1,11 +1,11 @@
 /**
- * What the records on the simulated disks add up to, by the checkers' own reading of them: one `Fold` over what is durable and
- * one over everything appended, a node and directory. It shares no code with the nodes, so that a mistake in their recovery or
- * in a machine is not repeated here.
+ * The checkers' own interpretation of the records on the simulated disks. Per node and directory, there is one `Fold`
+ * of the durable records and one of all appended records. It shares no code with the nodes, so it does not repeat a bug
+ * in their recovery or state machines.
  *
- * Folds are brought up to date when they are asked for, record by record. A crash may take back what was not durable, so the
- * fold over everything appended is then made again. A wiped disk starts new folds; the durable one of the old directory is kept,
- * since what it acknowledged in time was rightly counted.
+ * Folds are updated incrementally on demand. A crash may lose records that were not durable, so the fold of all
+ * appended records is then rebuilt. A wiped disk starts new folds. The old directory's durable fold is kept, because
+ * its earlier acknowledgements were valid.
  */
 import type { Entry, HardState, Snapshot } from "../../../packages/core/src/raft/Entry.ts"
 import type { Marker } from "../../../packages/core/src/replication/Frame.ts"
@@ -23,22 +23,25 @@ export class PartitionFold {
   startOffset = 0
   endOffset = 0
   promised = 0
-  /** Raised when the log is dropped as a whole: what comes later is another replica. */
+  /** Incremented when the whole log is dropped, because later records belong to another replica. */
   generation = 0
-  /** The log as it was when it was last dropped: what it acknowledged in time was rightly counted. */
+  /** The log as it was when it was last dropped, because its earlier acknowledgements were valid. */
   dropped: PartitionFold | undefined
 
   get lastEpoch(): number {
     return this.markers.at(-1)!.epoch
   }
 
-  /** Whether the log holds everything of `epoch` up to `offset` (rule 1): its marker, and the offset not behind its end. */
+  /**
+   * Whether the log holds everything of `epoch` up to `offset` (rule 1): it has the epoch start record, and the epoch
+   * does not end before `offset`.
+   */
   contains(epoch: number, offset: number): boolean {
     return this.#contains(epoch, offset) || this.dropped?.contains(epoch, offset) === true
   }
 
   #contains(epoch: number, offset: number): boolean {
-    // A log that was reset or trimmed above the place has passed it.
+    // A log that was reset or trimmed beyond the position has passed it.
     if (offset <= this.startOffset && this.startOffset > 0 && this.lastEpoch >= epoch) return true
     const at = this.markers.findLastIndex((marker) => marker.epoch <= epoch)
     if (at < 0 || this.markers[at]!.epoch !== epoch) return false
@@ -49,7 +52,7 @@ export class PartitionFold {
     return this.markers.findLast((marker) => marker.epoch === epoch)
   }
 
-  /** Place in `batches` of the first one that ends behind `offset`. */
+  /** Returns the index in `batches` of the first batch that ends after `offset`. */
   indexOf(offset: number): number {
     let low = 0
     let high = this.batches.length
@@ -100,9 +103,9 @@ export class PartitionFold {
   #marker(where: string, marker: Marker): void {
     if (marker.epoch <= this.lastEpoch || marker.offset !== this.endOffset) {
       const at = `after epoch ${this.lastEpoch} at log end ${this.endOffset}`
-      throw new Violation("log-order", `${where} writes the marker (${marker.epoch}, ${marker.offset}) ${at}`)
+      throw new Violation("log-order", `${where} writes the epoch start (${marker.epoch}, ${marker.offset}) ${at}`)
     }
-    // Not compared with the promise: a follower that catches up gets markers of epochs that ended long ago.
+    // Not compared with the promise, because a follower that is catching up receives the start records of old epochs.
     this.promised = Math.max(this.promised, marker.epoch)
     this.markers.push(marker)
   }
@@ -156,7 +159,7 @@ export class Fold {
   /** Consecutive; the first one follows the snapshot. */
   entries: Array<Entry> = []
   readonly partitions = new Map<string, PartitionFold>()
-  /** Records that are in here. */
+  /** The number of records applied. */
   count = 0
   readonly node: number
 
@@ -181,7 +184,7 @@ export class Fold {
     return first === undefined ? undefined : this.entries[index - first.index]
   }
 
-  /** Undefined: not held, or under the snapshot. */
+  /** Returns the term at `index`, or undefined if the entry is missing or covered by the snapshot. */
   termAt(index: number): number | undefined {
     if (index === 0) return 0
     if (index === this.snapshotIndex) return this.snapshot?.term
@@ -229,7 +232,7 @@ export class Fold {
     const first = entries[0]
     if (first === undefined) return
     if (first.index > this.lastIndex + 1) {
-      throw new Violation("raft-log-order", `node ${this.node} writes index ${first.index} behind ${this.lastIndex}`)
+      throw new Violation("raft-log-order", `node ${this.node} writes index ${first.index} after ${this.lastIndex}`)
     }
     const kept = this.entries.findLastIndex(({ index }) => index < first.index) + 1
     this.entries.length = kept
@@ -247,14 +250,14 @@ interface Folds {
 export class DiskModel implements Checker {
   readonly name = "disk model"
   readonly view: ClusterView
-  /** By node; the present directory last. */
+  /** By node, with the current directory last. */
   readonly #folds = new Map<number, Array<Folds>>()
 
   constructor(view: ClusterView) {
     this.view = view
   }
 
-  /** To be told first of all: a crash takes back what was not durable, and a wipe may follow it. */
+  /** Must run before all other checkers, because a crash loses what was not durable, and a wipe may follow. */
   observe(o: Observation): void {
     if (o._tag !== "Crashed" && o._tag !== "Started") return
     const { directoryId } = this.view.node(o.node)
@@ -274,7 +277,7 @@ export class DiskModel implements Checker {
     return folds.appended
   }
 
-  /** What has been durable in this directory; the last that was seen of it when the disk was wiped since. */
+  /** Returns the durable state of this directory. If the disk has been wiped, returns the last state that was seen. */
   durable(node: number, directoryId: string): Fold {
     const view = this.view.node(node)
     const { durable } = this.#of(node, directoryId)

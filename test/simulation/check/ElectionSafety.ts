@@ -1,6 +1,7 @@
 /**
- * At most one leader: one a Raft term (Raft section 5.2), one a partition epoch, each of one process lifetime only (rules 9 and
- * 19). One durable vote a term and directory (dissertation 3.4).
+ * Checks that there is at most one leader per Raft term (Raft section 5.2) and per partition epoch, each within a
+ * single process run (rules 9 and 19). There is also at most one durable vote per term and directory (dissertation
+ * 3.4).
  */
 import type { Observation } from "../Observation.ts"
 import { type Checker, lifeOf, partitionKey, Violation } from "./Checker.ts"
@@ -85,7 +86,9 @@ export class ElectionSafety implements Checker {
     this.#epochsLeft.set(key, Math.max(o.epoch, this.#epochsLeft.get(key) ?? -1))
   }
 
-  /** Rule 9: from its promise on, a leader appends no more. Only the process that leads an epoch ever appends in it. */
+  /**
+   * Checks rule 9: a leader stops appending once it has promised. Only the process that leads an epoch appends in it.
+   */
   #leaderAppends(o: Of<"Appended">): void {
     const partition = partitionKey(o.topicId, o.partition)
     const life = lifeOf(o)

@@ -1,6 +1,6 @@
 /**
- * A cluster of disks and pictures without any machine in it, for the checkers' own tests: a history is written by hand, line by
- * line, and every checker is told of it as in a real run.
+ * A cluster of disks and metadata images without state machines, for testing the checkers. A test writes a history by
+ * hand, and every checker observes it as in a real run.
  */
 import { HashMap } from "effect"
 import {
@@ -89,7 +89,7 @@ export class FakeCluster {
     for (const checker of this.#checkers) checker.observe(observation)
   }
 
-  /** The event under way is over. */
+  /** Ends the current event. */
   next(): void {
     for (const checker of this.#checkers) checker.afterEvent?.()
   }
@@ -145,7 +145,7 @@ export class FakeCluster {
     this.tell({ _tag: "RaftAppended", ...this.#life(node), entries: [entry], previousTerm })
   }
 
-  /** With the durable votes of `voters`, of all when they are not named. */
+  /** Makes the node the leader with the durable votes of `voters`, by default all nodes. */
   raftLeads(node: number, term: number, lastIndex: number, voters = this.view.nodes): void {
     const vote = { node, directoryId: this.at(node).directoryId }
     for (const voter of voters) {
@@ -173,7 +173,7 @@ export class FakeCluster {
 
   // --- one partition
 
-  /** What every node's image says of the partition. */
+  /** Sets the partition in every node's image. */
   image(minInSync: number, partition: Partial<PartitionImage> = {}): void {
     const replicas = partition.replicas ?? this.view.nodes
     const image: PartitionImage = {
@@ -207,7 +207,7 @@ export class FakeCluster {
     this.#write(node, { _tag: "Marker", marker: { epoch, offset, unclean } })
   }
 
-  /** Writes its marker (but for epoch 0) and leads. */
+  /** Writes the epoch start record (except for epoch 0) and makes the node the leader. */
   leads(node: number, epoch: number, offset: number, unclean = false): void {
     this.at(node).leads = epoch
     if (epoch > 0) this.marker(node, epoch, offset, unclean)
@@ -274,6 +274,6 @@ const viewOf = (fake: FakeNode): NodeView => {
     durableLog: () => ({ batches: [], position: { epoch: 0, offset: 0 } }),
     pendingWaiters: 0
   }
-  // What no checker under test reads is left out: the machines of a node that has none.
+  // The node's state machines are omitted, because no checker under test reads them.
   return view as unknown as NodeView
 }

@@ -1,17 +1,22 @@
-/** Where disks are given up, a set may change unconfirmed and fewer than a majority may elect (I5). */
+/**
+ * Helpers for lost disks, whose loss allows an unconfirmed replica set change and an election by less than a majority.
+ */
 import type { MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import { isLeaving, standingOf } from "../../../packages/core/src/metadata/Standing.ts"
 import type { ReplicaId } from "../../../packages/core/src/replication/Frame.ts"
 
-/** By what the metadata says: its node has another disk, or an operator lets it go. Whether it was fenced at the decision is not known. */
+/**
+ * Whether the metadata shows the replica as lost: its node has another disk, or is being removed. Whether it was fenced
+ * at the time of the decision is unknown.
+ */
 export const isGivenUp = (image: MetadataImage, { node, directoryId }: ReplicaId): boolean => {
   const broker = image.brokers.get(node)
-  // A decision may be applied just behind the order that takes the node in again.
+  // A decision may be applied just after the command that adds the node again.
   if (broker === undefined) return standingOf(image, node) !== undefined
   return isLeaving(image, node) || broker.directoryId !== directoryId
 }
 
-/** Those that are left of a set, where they are no majority of it. */
+/** Returns the remaining replicas of a set if they are not a majority of it. */
 export const fewLeft = (
   image: MetadataImage,
   counted: ReadonlyArray<ReplicaId>

@@ -1,6 +1,6 @@
 /**
- * The metadata as its clients saw it is linearizable: for each key there is one order of the operations, each between its call
- * and its answer, in which every answer is right. Judged when the run is over.
+ * Checks that the metadata is linearizable for its clients: for each key, the operations can be ordered, each between
+ * its call and its response, so that every response is correct. The check runs at the end of the run.
  *
  * A history that is too concurrent to decide within `STEPS_MAX` is skipped and counted as `check.history undecided`.
  */
@@ -12,7 +12,10 @@ import { judge, type Operation } from "./TopicRegister.ts"
 const STEPS_MAX = 50_000
 const OPERATIONS_MAX = 100_000
 
-/** Refusals that say something of the key's state; others (a bad request, a busy controller) say that nothing happened. */
+/**
+ * The errors that reveal the key's state. Other errors (a bad request, a busy controller) only mean that nothing
+ * happened.
+ */
 const TELLING = new Set(["TOPIC_ALREADY_EXISTS", "UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_OR_PARTITION"])
 
 export class Linearizability implements Checker {
@@ -55,7 +58,7 @@ export class Linearizability implements Checker {
     const { operation, key } = open
     if (o.outcome === "unknown") return
     if (o.outcome === "refused" && !TELLING.has(o.value ?? "")) {
-      // It changed nothing and tells nothing.
+      // The operation changed nothing and reveals nothing.
       const operations = this.#keys.get(key)!
       operations.splice(operations.indexOf(operation), 1)
       return

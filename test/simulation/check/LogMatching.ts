@@ -1,7 +1,7 @@
 /**
- * Log matching. Raft (section 5.3): the same (index, term) is the same entry with the same predecessor's term, so equal places
- * mean equal prefixes. Partitions: the same (epoch, offset) is the same batch with the same end, an epoch begins at one offset
- * everywhere and follows the same epoch, and only what the epoch's leader appended is ever found in it.
+ * Checks log matching. In Raft (section 5.3), the same (index, term) is the same entry with the same previous term, so
+ * equal positions imply equal prefixes. In partitions, the same (epoch, offset) is the same batch with the same end, an
+ * epoch starts at the same offset and follows the same epoch everywhere, and it contains only what its leader appended.
  */
 import type { Entry } from "../../../packages/core/src/raft/Entry.ts"
 import type { Observation } from "../Observation.ts"
@@ -17,7 +17,7 @@ interface KnownEntry {
 interface KnownEpoch {
   readonly offset: number
   readonly unclean: boolean
-  /** Where the leader's next batch of this epoch must start. */
+  /** The offset at which the leader's next batch of this epoch must start. */
   endOffset: number
   readonly batches: Map<number, { readonly endOffset: number; readonly hash: number }>
 }
@@ -34,7 +34,7 @@ export const sameBytes = (a: Uint8Array, b: Uint8Array): boolean => {
 
 export class LogMatching implements Checker {
   readonly name = "log matching"
-  /** By index; the entries of different terms that were ever there. */
+  /** By index: the entries of all terms that were ever there. */
   readonly #entries: Array<Array<KnownEntry>> = []
   readonly #epochs = new Map<string, KnownEpoch>()
 
@@ -56,8 +56,8 @@ export class LogMatching implements Checker {
     let index = o.entries[0]?.index ?? 0
     for (const entry of o.entries) {
       const at = `node ${o.node} appends index ${entry.index} of term ${entry.term}`
-      if (entry.index !== index++) throw new Violation("raft-log-order", `${at} where ${index - 1} is due`)
-      if (entry.term < previousTerm) throw new Violation("raft-log-order", `${at} behind term ${previousTerm}`)
+      if (entry.index !== index++) throw new Violation("raft-log-order", `${at} instead of index ${index - 1}`)
+      if (entry.term < previousTerm) throw new Violation("raft-log-order", `${at} after term ${previousTerm}`)
       this.#entry(at, entry, previousTerm)
       previousTerm = entry.term
     }
@@ -71,10 +71,14 @@ export class LogMatching implements Checker {
       places.push({ entry, previousTerm })
       return
     }
-    if (!sameEntry(known.entry, entry)) throw new Violation("raft-log-matching", `${at} with other content than known`)
+    if (!sameEntry(known.entry, entry))
+      throw new Violation("raft-log-matching", `${at} with different content than before`)
     // -1: the predecessor is under a snapshot, so its term is not known there.
     if (known.previousTerm !== previousTerm && known.previousTerm >= 0 && previousTerm >= 0) {
-      throw new Violation("raft-log-matching", `${at} behind term ${previousTerm}, known behind ${known.previousTerm}`)
+      throw new Violation(
+        "raft-log-matching",
+        `${at} after term ${previousTerm}, but elsewhere after term ${known.previousTerm}`
+      )
     }
     if (known.previousTerm < 0) places[places.indexOf(known)] = { entry: known.entry, previousTerm }
   }
@@ -87,26 +91,26 @@ export class LogMatching implements Checker {
       this.#epochs.set(`${partition} ${epoch}`, { offset, unclean: unclean ?? false, endOffset: offset, batches })
       return
     }
-    // A leader whose log start has passed its marker has the marker there.
+    // If a leader's log start has passed its epoch start, the epoch start has moved with it.
     const trimmed = o._tag === "Leads" && offset > known.offset
     if ((known.offset !== offset && !trimmed) || (unclean !== undefined && unclean !== known.unclean)) {
-      const text = `epoch ${epoch} of ${partition} begins at ${offset} (unclean ${unclean}) on node ${o.node}`
+      const text = `epoch ${epoch} of ${partition} starts at ${offset} (unclean ${unclean}) on node ${o.node}`
       throw new Violation("partition-log-matching", `${text}, known at ${known.offset} (unclean ${known.unclean})`)
     }
   }
 
   #batch(o: Of<"Appended">): void {
     const partition = partitionKey(o.topicId, o.partition)
-    // Epoch 0 has no marker round: it begins where the log does.
+    // Epoch 0 has no start record, and starts with the log.
     if (o.epoch === 0 && !this.#epochs.has(`${partition} 0`)) {
       this.#epochs.set(`${partition} 0`, { offset: 0, unclean: false, endOffset: 0, batches: new Map() })
     }
     const at = `node ${o.node} appends [${o.baseOffset}, ${o.endOffset}) of epoch ${o.epoch} to ${partition}`
     const epoch = this.#epochs.get(`${partition} ${o.epoch}`)
-    if (epoch === undefined) throw new Violation("partition-log-matching", `${at}, an epoch without a marker`)
+    if (epoch === undefined) throw new Violation("partition-log-matching", `${at}, an epoch without a start record`)
     if (o.byLeader) {
       if (o.baseOffset !== epoch.endOffset) {
-        throw new Violation("partition-log-matching", `${at} where ${epoch.endOffset} is due`)
+        throw new Violation("partition-log-matching", `${at}, but the next offset is ${epoch.endOffset}`)
       }
       epoch.batches.set(o.baseOffset, { endOffset: o.endOffset, hash: o.hash })
       epoch.endOffset = o.endOffset

@@ -1,13 +1,15 @@
 /**
- * What the partitions have committed, and that it stays so.
+ * Checks what the partitions have committed, and that it stays committed.
  *
- * - The high watermark never falls within the life of a replica (rule 21 has the exception), never passes the log, and what it
- *   covers on any node equals what is committed.
- * - A leader's high watermark rests on the disks: up to the start of its own marker that marker lies on a majority of the counted
- *   replicas, beyond it Q of them hold everything up to it (rules 1, 6 and 18). Who is counted, and Q, are of the leader's image.
+ * - The high watermark never decreases within a replica's incarnation (except under rule 21), never passes the log end,
+ *   and covers only committed records on every node.
+ * - A leader's high watermark is backed by the disks. Up to the start of its epoch, the epoch start record is on a
+ *   majority of the counted replicas. Beyond that, Q of them hold everything up to the high watermark (rules 1, 6 and
+ *   18). The counted replicas and Q come from the leader's image.
  * - A follower's high watermark never passes what a leader has committed (rule 3).
- * - Leader completeness: a replica that is elected, or begins to lead, holds everything that was ever committed.
- * - A clean truncation takes away nothing committed (rules 2 and 21), a reset ends where something is committed (rule 7).
+ * - Leader completeness: a replica that is elected, or starts to lead, holds everything that was ever committed.
+ * - A clean truncation removes nothing committed (rules 2 and 21), and a reset never goes beyond the committed log
+ *   (rule 7).
  */
 import type { MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import type { Observation } from "../Observation.ts"
@@ -15,7 +17,7 @@ import { type Checker, lifeOf, partitionKey, Violation } from "./Checker.ts"
 import { type CommittedLog, type CommittedLogs, describeBatch, type Of, sameBatch } from "./CommittedLog.ts"
 import type { DiskModel, PartitionFold } from "./DiskModel.ts"
 
-/** A replica in one process lifetime, from its placing to its removal. */
+/** A replica within one process run, from its creation to its removal. */
 interface Life {
   highWatermark: number
   /** Everything below was compared with the committed log. */
@@ -24,7 +26,7 @@ interface Life {
 
 interface Election {
   readonly epoch: number
-  /** Of the elected log: dropped since, it is gone with its topic. */
+  /** The generation of the elected log. If the log has been dropped since, it is gone with its topic. */
   readonly generation: number
   readonly leader: number
   readonly directoryId: string
@@ -44,7 +46,7 @@ export class PartitionCommits implements Checker {
   readonly #leading = new Map<string, number>()
   /** The newest election of each partition. */
   readonly #elected = new Map<string, Election>()
-  /** Images that nodes had earlier in the event under way: a commit may have been counted under any of them. */
+  /** The images that nodes had earlier in the current event. A commit may have been counted under any of them. */
   readonly #left = new Map<number, Array<MetadataImage>>()
 
   constructor(disks: DiskModel, logs: CommittedLogs, cover: (state: string) => void) {
@@ -78,7 +80,7 @@ export class PartitionCommits implements Checker {
     }
   }
 
-  /** Told before the image of the node changes. */
+  /** Called before the node's image changes. */
   #imageChanges(node: number): void {
     const { image } = this.#disks.view.node(node)
     const images = this.#left.get(node)
@@ -94,7 +96,7 @@ export class PartitionCommits implements Checker {
 
   #highWatermark(seen: HighWatermark): void {
     const committed = this.#logs.of(seen.topicId, seen.partition)
-    // A watermark may move in the turn in which its replica leaves the epoch: what it was until then counts.
+    // A watermark may move in the event in which its replica leaves the epoch, so the earlier role counts.
     const led = this.#leading.get(`${committed.key} ${lifeOf(seen)}`)
     const o: HighWatermark = led === undefined ? seen : { ...seen, role: "leader", epoch: led }
     const fold = this.#disks.appendedPartition(o.node, o.topicId, o.partition)
@@ -113,14 +115,14 @@ export class PartitionCommits implements Checker {
     if (o.role === "leader") this.#commit(o, committed, fold)
     else if (o.offset > committed.endOffset) {
       if (o.offset <= committed.endBeside) return this.#cover("check.committed before an unclean epoch")
-      const text = `the high watermark of ${where} moves to ${o.offset}, committed is up to ${committed.endOffset}`
+      const text = `the high watermark of ${where} moves to ${o.offset}, but the log is committed up to ${committed.endOffset}`
       throw new Violation("high-watermark-not-committed", text)
     }
     this.#compare(where, life, committed, fold)
   }
 
   #commit(o: HighWatermark, committed: CommittedLog, fold: PartitionFold): void {
-    // Nothing new: whoever committed it first was asked.
+    // Nothing new. The first leader to commit this offset was checked.
     if (o.offset <= committed.endOffset) return
     this.#checkQuorum(o, committed.key, fold)
     const newer = this.#elected.get(committed.key)
@@ -130,7 +132,7 @@ export class PartitionCommits implements Checker {
       committed.append(batch)
     }
     if (committed.endOffset !== o.offset) {
-      const text = `${committed.key}: node ${o.node} moves its high watermark to ${o.offset}, inside of a batch`
+      const text = `${committed.key}: node ${o.node} moves its high watermark to ${o.offset}, inside a batch`
       throw new Violation("high-watermark-inside-batch", text)
     }
     if (newer !== undefined && newer.epoch > o.epoch)
@@ -146,7 +148,7 @@ export class PartitionCommits implements Checker {
       if (mine.baseOffset >= life.highWatermark) break
       const due = committed.batches[at]
       if (due !== undefined && sameBatch(mine, due)) continue
-      const text = `${where} has ${describeBatch(mine)} under its high watermark, committed is ${describeBatch(due)}`
+      const text = `${where} has ${describeBatch(mine)} below its high watermark, but ${describeBatch(due)} is committed`
       throw new Violation("committed-differs", text)
     }
     life.comparedTo = life.highWatermark
@@ -165,7 +167,7 @@ export class PartitionCommits implements Checker {
     if (marker === undefined) {
       throw new Violation(
         "high-watermark-quorum",
-        `node ${o.node} commits ${key} in epoch ${o.epoch} without its marker`
+        `node ${o.node} commits ${key} in epoch ${o.epoch} without its epoch start record`
       )
     }
     const images = [this.#disks.view.node(o.node).image, ...(this.#left.get(o.node) ?? [])]
@@ -182,12 +184,13 @@ export class PartitionCommits implements Checker {
       const majority = Math.floor(counted.length / 2) + 1
       const minInSync = Number(topic.configs.get("min.insync.replicas") ?? "1")
       const place = Math.max(o.offset, marker.offset)
-      // Rule 6: the start of the leader's own marker needs the marker on a majority; beyond it, Q.
+      // Rule 6: up to the start of the leader's epoch, a majority must hold the epoch start record. Beyond it, Q
+      // replicas are needed.
       const needed = o.offset <= marker.offset ? majority : Math.min(counted.length, Math.max(majority, minInSync))
       const holding = counted.filter(({ node, directoryId }) => holds(node, directoryId, place))
       if (holding.length >= needed) return
       const nodes = (replicas: typeof counted) => replicas.map(({ node }) => node).join(" ")
-      told = `(${o.epoch}, ${place}) lies durably on [${nodes(holding)}] of [${nodes(counted)}], needed are ${needed}`
+      told = `(${o.epoch}, ${place}) is durable on [${nodes(holding)}] of [${nodes(counted)}], but ${needed} are needed`
     }
     if (told === "") return this.#cover("check.commit of a deleted topic")
     throw new Violation("high-watermark-quorum", `node ${o.node} commits ${key} up to ${o.offset}: ${told}`)
@@ -210,7 +213,7 @@ export class PartitionCommits implements Checker {
     this.#checkHolds(elected, o, this.#logs.of(o.topicId, o.partition), "is elected")
   }
 
-  /** The directory that the command meant: the newest image that has this election knows it. */
+  /** Returns the directory that the election command refers to, from an image that has this election. */
   #directoryElected(o: Of<"Elected">): string {
     const { view } = this.#disks
     for (const node of view.nodes) {
@@ -230,7 +233,8 @@ export class PartitionCommits implements Checker {
       return this.#adopt(o, committed, fold)
     }
     if (o.epoch < committed.uncleanEpoch) return
-    // A majority elected one that never heard of the unclean epoch, in which nothing was committed: that branch is the lost one.
+    // A majority elected a replica that never saw the unclean epoch, in which nothing was committed. So the unclean
+    // branch is the lost one.
     const nothing = committed.batches.every((batch) => batch.epoch < committed.uncleanEpoch)
     if (this.#crossesUnclean(committed, fold) && nothing) {
       this.#cover("check.unclean epoch abandoned")
@@ -241,13 +245,13 @@ export class PartitionCommits implements Checker {
       }
       return
     }
-    // It hears late of its election, and somebody else has been elected since: it was compared when it was elected, and what
-    // later epochs have committed it need not have.
+    // The node learns of its election late, after another leader has been elected. It was checked at its election, and
+    // need not have what later epochs committed.
     if ((this.#elected.get(committed.key)?.epoch ?? -1) > o.epoch) return this.#cover("check.late leader")
     this.#complete(`${committed.key}: node ${o.node} leads in epoch ${o.epoch}`, committed, fold)
   }
 
-  /** From here on what this leader begins with is what is committed. */
+  /** Makes this leader's initial log the committed log. */
   #adopt(o: Of<"Leads">, committed: CommittedLog, fold: PartitionFold): void {
     const batches = fold.batches.slice(fold.indexOf(fold.startOffset))
     committed.beginUnclean(o.epoch, batches, fold.startOffset, o.markerOffset)
@@ -259,7 +263,7 @@ export class PartitionCommits implements Checker {
   #checkHolds(election: Election, at: At, committed: CommittedLog, what: string): void {
     const { view } = this.#disks
     if (election.epoch < committed.uncleanEpoch) return
-    // Wiped since: it will not lead (rule 18), and what it held is gone.
+    // The node has been wiped since, so it will not lead (rule 18), and its records are gone.
     if (view.node(election.leader).directoryId !== election.directoryId)
       return this.#cover("check.elected disk is gone")
     const fold = this.#disks.appendedPartition(election.leader, at.topicId, at.partition)
@@ -274,12 +278,12 @@ export class PartitionCommits implements Checker {
       const due = committed.batches[at]!
       const held = fold.batches[i]
       if (held !== undefined && sameBatch(held, due)) continue
-      const text = `${who} lacks what is committed, ${describeBatch(due)}: it has ${describeBatch(held)} there`
+      const text = `${who} lacks the committed batch ${describeBatch(due)}: it has ${describeBatch(held)} there`
       throw new Violation("partition-leader-completeness", text)
     }
   }
 
-  // --- cuts
+  // --- truncations
 
   #truncated(o: Of<"Truncated">): void {
     const committed = this.#logs.of(o.topicId, o.partition)
@@ -287,13 +291,13 @@ export class PartitionCommits implements Checker {
     const life = this.#lifeOf(o, fold)
     const where = `${committed.key}: node ${o.node} truncates to (${o.to.epoch}, ${o.to.offset})`
     if (o.to.offset < life.highWatermark) {
-      // Rule 21: only across the marker of an unclean epoch.
+      // Rule 21: allowed only across the start of an unclean epoch.
       if (!this.#crossesUnclean(committed, fold)) {
         throw new Violation("truncated-below-high-watermark", `${where}, its high watermark is ${life.highWatermark}`)
       }
       life.highWatermark = o.to.offset
       life.comparedTo = Math.min(life.comparedTo, o.to.offset)
-      // The old branch went on committing what the unclean leader has, too.
+      // The old branch kept committing records that the unclean leader also has.
       for (const batch of fold.batches.slice(fold.indexOf(committed.endOffset))) {
         if (batch.endOffset <= o.to.offset) committed.append(batch)
       }
@@ -313,13 +317,15 @@ export class PartitionCommits implements Checker {
   #reset(o: Of<"Reset">): void {
     const committed = this.#logs.of(o.topicId, o.partition)
     if (o.to.offset > committed.endOffset) {
-      const text = `${committed.key}: node ${o.node} begins anew at ${o.to.offset}, committed is up to ${committed.endOffset}`
+      const text =
+        `${committed.key}: node ${o.node} resets to ${o.to.offset}, but the log is committed up to ` +
+        `${committed.endOffset}`
       throw new Violation("reset-beyond-committed", text)
     }
     const fold = this.#disks.appendedPartition(o.node, o.topicId, o.partition)
     const life = this.#lifeOf(o, fold)
     if (o.to.offset < life.highWatermark && !this.#crossesUnclean(committed, fold)) {
-      const text = `${committed.key}: node ${o.node} begins anew at ${o.to.offset}, below its high watermark`
+      const text = `${committed.key}: node ${o.node} resets to ${o.to.offset}, below its high watermark`
       throw new Violation("truncated-below-high-watermark", `${text} ${life.highWatermark}`)
     }
     life.highWatermark = Math.min(life.highWatermark, o.to.offset)

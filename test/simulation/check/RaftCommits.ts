@@ -1,14 +1,16 @@
 /**
- * What Raft has committed, and that it stays so.
+ * Checks what Raft has committed, and that it stays committed.
  *
- * - A leader has the votes of a majority, and they are durable (section 5.2).
- * - Leader completeness (section 5.4.3): a new leader's log holds every entry that was ever committed, judged at the moment when
- *   it appears; not of one that appears when a later term has a leader.
- * - State-machine safety (section 5.4.3): one entry an index, applied in order and without gaps by each process.
- * - The commit index never falls within a process lifetime, and what it reaches first lies durably on a majority of the voters.
+ * - A leader has the durable votes of a majority (section 5.2).
+ * - Leader completeness (section 5.4.3): a new leader's log holds every entry that was ever committed. This is checked
+ *   when it becomes the leader, unless a later term already has one.
+ * - State machine safety (section 5.4.3): there is one entry per index, and each process applies entries in order
+ *   without gaps.
+ * - The commit index never decreases within a process run, and a newly committed entry is durable on a majority of the
+ *   voters.
  *
- * The logs are read from the disks. Only who votes is taken from the leader's own configuration: which one is in force is its
- * decision, that the members of it hold the entry is not.
+ * The logs are read from the disks. Only the set of voters comes from the leader, because it decides which
+ * configuration is in effect.
  */
 import type { Configuration, Entry, Member } from "../../../packages/core/src/raft/Entry.ts"
 import type { Observation } from "../Observation.ts"
@@ -25,7 +27,7 @@ export class RaftCommits implements Checker {
   readonly #committed: Array<Entry | undefined> = [undefined]
   readonly #commitIndex = new Map<string, number>()
   readonly #applied = new Map<string, number>()
-  /** Configurations as they were before the event under way: a commit may have been counted under either. */
+  /** The configurations from before the current event. A commit may have been counted under the old or the new one. */
   readonly #before = new Map<number, Configuration>()
   /** The newest term that had a leader. */
   #newestTerm = 0
@@ -70,7 +72,8 @@ export class RaftCommits implements Checker {
 
   #leader(o: Of<"RaftRole">): void {
     this.#checkVotes(o)
-    // Its votes came late: a later term has a leader already, and what that one commits need not be here. It cannot commit itself.
+    // Its votes came late, and a later term already has a leader. It need not have that leader's commits, and cannot
+    // commit anything itself.
     if (o.term < this.#newestTerm) return
     this.#newestTerm = o.term
     const log = this.#disks.appended(o.node)
@@ -85,12 +88,14 @@ export class RaftCommits implements Checker {
     }
   }
 
-  /** Votes count from the moment when no crash can take them back (section 5.2): so a majority of them lies on the disks. */
+  /**
+   * Checks that a majority of the votes is on the disks, because a vote counts only once it is durable (section 5.2).
+   */
   #checkVotes(o: Of<"RaftRole">): void {
     const asked = this.#configurations(o.node)
     const voted = ({ node, directoryId }: Member): boolean => {
       const { term, vote } = this.#disks.durable(node, directoryId).hardState
-      // One that has gone on to a later term may have voted before.
+      // A node that has moved on to a later term may have voted before.
       return term > o.term || (term === o.term && vote?.node === o.node)
     }
     if (asked.some(({ voters }) => voters.filter(voted).length * 2 > voters.length)) return
@@ -125,7 +130,7 @@ export class RaftCommits implements Checker {
   #apply(o: Of<"RaftApplied">): void {
     const life = lifeOf(o)
     const log = this.#disks.appended(o.node)
-    // A process begins where its disk's snapshot ends.
+    // A process starts applying where its disk's snapshot ends.
     const last = this.#applied.get(life) ?? log.snapshotIndex
     if (o.entry.index !== last + 1) {
       throw new Violation("raft-apply-order", `process ${life} applies ${o.entry.index} after ${last}`)
@@ -144,7 +149,7 @@ export class RaftCommits implements Checker {
     this.#applied.set(life, Math.max(this.#applied.get(life) ?? 0, o.index))
   }
 
-  /** A process says that this entry is committed. */
+  /** Checks an entry that a process reports as committed. */
   #committedAt(o: Of<"RaftCommit" | "RaftApplied">, entry: Entry, log: Fold): void {
     const known = this.#committed[entry.index]
     if (known !== undefined) {

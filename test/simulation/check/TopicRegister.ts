@@ -1,15 +1,16 @@
 /**
- * The sequential meaning of one metadata key, and a search whether a history of concurrent operations on it could have happened
- * one after the other (linearizability, after Wing and Gong, with a memory of what was tried).
+ * The sequential specification of one metadata key, and a search for a sequential order that explains a history of
+ * concurrent operations on it (linearizability, after Wing and Gong, with memoization).
  *
- * A key is a topic's name: its state is "" or `<topic id> <min.insync.replicas or ->`. The key `producer-ids` is the next free
- * producer id. An operation without an answer may have taken effect at any time after its call, or never.
+ * A key is a topic's name, and its state is "" or `<topic id> <min.insync.replicas or ->`. The key `producer-ids` holds
+ * the next free producer id. An operation without a response may have taken effect at any time after its call, or
+ * never.
  */
 export interface Operation {
   readonly kind: string
   readonly value: string | null
   readonly calledAt: number
-  /** Infinity: no answer. */
+  /** Infinity if there was no response. */
   returnedAt: number
   outcome: "ok" | "refused" | "unknown"
   answer: string | null
@@ -17,12 +18,12 @@ export interface Operation {
 
 export const PRODUCER_IDS = "producer-ids"
 
-/** `undecided`: more steps than allowed. */
+/** `undecided` means that the search exceeded its step limit. */
 export type Verdict = "linearizable" | "violation" | "undecided"
 
 const topicOf = (state: string): string => state.slice(0, Math.max(0, state.indexOf(" ")))
 
-/** The state after the operation; undefined when it could not have ended as it did in this state. */
+/** Returns the state after the operation, or undefined if its outcome is impossible in this state. */
 export const nextState = (state: string, operation: Operation): string | undefined => {
   const { kind, outcome, answer } = operation
   const value = operation.value ?? ""
@@ -40,21 +41,24 @@ export const nextState = (state: string, operation: Operation): string | undefin
       if (outcome === "ok" && answer !== state) return undefined
       return String(Number(state) + Number(value))
     default:
-      throw new Error(`an operation of an unknown kind: ${kind}`)
+      throw new Error(`unknown operation kind: ${kind}`)
   }
 }
 
 export const initialState = (key: string): string => (key === PRODUCER_IDS ? "0" : "")
 
 export const judge = (key: string, operations: ReadonlyArray<Operation>, stepsMax: number): Verdict => {
-  // An unanswered read says nothing.
+  // A read without a response reveals nothing.
   const ops = operations
     .filter(({ kind, outcome }) => kind !== "read" || outcome !== "unknown")
     .sort((a, b) => a.calledAt - b.calledAt)
   return new Search(ops, stepsMax).run(initialState(key))
 }
 
-/** Depth first over the orders of the operations; a (set of operations done, state) that failed is not tried again. */
+/**
+ * A depth-first search over the orders of the operations. A failed pair of completed operations and state is not tried
+ * again.
+ */
 class Search {
   readonly #ops: ReadonlyArray<Operation>
   readonly #done: Array<boolean>
@@ -82,7 +86,7 @@ class Search {
     const key = this.#key(first, state)
     if (this.#tried.has(key)) return false
     this.#tried.add(key)
-    // Whatever goes next must have been called before any operation that is not done returned.
+    // The next operation must have been called before any remaining operation returned.
     let horizon = Number.POSITIVE_INFINITY
     for (let i = first; i < this.#ops.length; i++) {
       const operation = this.#ops[i]!

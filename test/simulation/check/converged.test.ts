@@ -8,10 +8,10 @@ import type { ClusterView } from "./Checker.ts"
 import { converged } from "./Converged.ts"
 import { batchOf } from "./FakeCluster.ts"
 
-/** Spoils an object in place. */
+/** Corrupts an object in place. */
 const set = <A extends object>(object: A, values: Partial<A>): void => void Object.assign(object, values)
 
-/** A node at rest, whose every property a test may spoil. */
+/** Returns a converged node, any of whose properties a test may corrupt. */
 const restingNode = (node: number) => {
   const batch = batchOf(["a", "b"])
   const entry = { term: 1, index: 1, kind: EntryKind.Command, payload: new Uint8Array([1]) }
@@ -43,11 +43,11 @@ const restingNode = (node: number) => {
 
 type RestingNode = ReturnType<typeof restingNode>
 
-/** A resting node has of each machine what the checkers under test read, not the machines. */
+/** The fake node has only the fields that the checkers under test read. */
 const nodeViewOf = (node: RestingNode): NodeView => node as unknown as NodeView
 const clusterOf = (nodes: ReadonlyArray<RestingNode>): ClusterView => {
   const view = { nodes: nodes.map((_, i) => i + 1), node: (node: number) => nodeViewOf(nodes[node - 1]!) }
-  // Without faults and clients, of which a cluster at rest has none.
+  // A converged cluster has no faults or clients.
   return view as unknown as ClusterView
 }
 
@@ -78,7 +78,7 @@ const everywhere = (image: MetadataImage) => (nodes: ReadonlyArray<RestingNode>)
 }
 
 describe("converged", () => {
-  it("misses nothing at a cluster at rest", () => {
+  it("accepts a converged cluster", () => {
     expect(missing(() => {})).toBeUndefined()
   })
 
@@ -90,17 +90,17 @@ describe("converged", () => {
     ["two metadata leaders", ([, two]) => set(two!.raft, { role: "leader" }), /2 nodes lead/],
     ["nothing committed in the term", ([one]) => set(one!.raft, { leaderReady: false }), /committed nothing/],
     ["another term", ([, two]) => set(two!.raft, { term: 2 }), /node 2 is in term 2/],
-    ["another leader", ([, two]) => set(two!.raft, { leader: { node: 3 } }), /node 2 takes 3/],
+    ["another leader", ([, two]) => set(two!.raft, { leader: { node: 3 } }), /node 2 considers 3/],
     ["an entry not applied", ([, two]) => set(two!.raft, { appliedIndex: 0 }), /node 2 has applied 0/],
     ["a log that is behind", ([, two]) => set(two!.raft, { lastIndex: 0 }), /node 2 has applied/],
     ["a proposal", ([, two]) => set(two!.raft.memory, { pendingProposals: 1 }), /node 2 has 1 proposals/],
     ["a member that is gone", ([, , three]) => set(three!, { directoryId: "d3'" }), /member 3 .* gone/],
-    ["a node that is no member", ([one]) => void one!.raft.configuration.voters.pop(), /node 3 is no member/],
+    ["a node that is not a member", ([one]) => void one!.raft.configuration.voters.pop(), /node 3 is not a member/],
     ["another image", ([, two]) => set(two!, { image: two!.image.with({ nextProducerId: 7 }) }), /images .* differ/],
     ["no topic", everywhere(restingImage({}, {}, "other")), /topic t0 is not there/],
     ["a reassignment", everywhere(restingImage({ adding: [3] }, {})), /adding 3/],
-    ["no leader", everywhere(restingImage({ leader: -1 }, {})), /nobody leads/],
-    ["a leader beside the set", everywhere(restingImage({ leader: 4 }, {})), /leader 4 is no replica/],
+    ["no leader", everywhere(restingImage({ leader: -1 }, {})), /has no leader/],
+    ["a leader beside the set", everywhere(restingImage({ leader: 4 }, {})), /leader 4 is not a replica/],
     ["a fenced replica", everywhere(restingImage({}, { fenced: true })), /replica 1 is fenced/],
     ["a set that is not full", everywhere(restingImage({ isr: [1, 2] }, {})), /in sync are 1 2 of 1 2 3/],
     ["a disk that is gone", everywhere(restingImage({ directories: ["d1", "d2", "x"] }, {})), /disk x of replica 3/],
@@ -134,7 +134,7 @@ describe("converged", () => {
       },
       /logs differ/
     ]
-  ])("sees %s", (_, spoil, sentence) => {
+  ])("detects %s", (_, spoil, sentence) => {
     expect(missing(spoil)).toMatch(sentence)
   })
 })
@@ -169,11 +169,11 @@ describe("bounded memory", () => {
     ["proposals", (node) => set(node.raft.memory, { pendingProposals: 6 })],
     ["snapshots", (node) => set(node.raft.memory, { snapshotBytes: 101 })],
     ["queued items of a replica", (node) => set(node.hosted, { memory: 300 })]
-  ])("sees too many %s", (_, spoil) => {
+  ])("detects too many %s", (_, spoil) => {
     expect(look(spoil)).toThrow(expect.objectContaining({ rule: "memory-unbounded" }))
   })
 
-  it("looks at one node after the other while events go by, at all of them at the end", () => {
+  it("checks one node at a time during the run, and all nodes at the end", () => {
     const nodes = [1, 2, 3].map(restingNode)
     nodes[1]!.hosted.memory = 300
     const checker = new BoundedMemory(clusterOf(nodes), bounds)

@@ -22,7 +22,7 @@ const calm: Options = {
   ...{ wipesInMove: false, lagsInMove: false, removesNode: false }
 }
 
-/** Three nodes and one partition, told to the two checkers alone. */
+/** Three nodes and one partition, observed by only these two checkers. */
 class Decisions {
   readonly cluster = new FakeCluster()
   readonly logs = new CommittedLogs()
@@ -97,12 +97,12 @@ describe("an election", () => {
     expect(elect([2])).toThrow(rule("elected-without-promises"))
   })
 
-  it("is of a node that is there, on the disk that was counted (rules 13 and 18)", () => {
+  it("elects a live node, on the disk that was counted (rules 13 and 18)", () => {
     expect(elect([2, 3], { 2: { fenced: true } })).toThrow(rule("elected-fenced"))
     expect(elect([2, 3], { 2: { directoryId: "other" } })).toThrow(rule("elected-other-disk"))
   })
 
-  it("is unclean only where that is allowed (rule 21)", () => {
+  it("is unclean only if that is allowed (rule 21)", () => {
     expect(elect([2], {}, true)).toThrow(rule("unclean-not-allowed"))
     expect(elect([2], {}, true, { ...calm, uncleanElections: true })).not.toThrow()
   })
@@ -123,20 +123,20 @@ describe("replicas", () => {
   })
 })
 
-describe("a fence", () => {
-  it("is for nodes that were away (rule 16)", () => {
+describe("fencing", () => {
+  it("applies only to nodes that were down (rule 16)", () => {
     const run = new Decisions()
     run.tell({ _tag: "Crashed", node: 2, incarnation: 1 })
     run.nowMs = 500
     run.fences(2, 1)
     run.nowMs = 600
     expect(() => run.fences(2, 2)).toThrow(rule("fenced-alive"))
-    // Told again by a follower.
+    // A follower reports the same entry again.
     run.fences(3, 1)
     expect(() => run.fences(3, 3)).toThrow(rule("fenced-alive"))
   })
 
-  it("is not judged where messages may be late", () => {
+  it("is not checked if messages may be late", () => {
     const run = new Decisions({ ...calm, lossChance: 0.1 })
     run.nowMs = 10_000
     expect(() => run.fences(2, 1)).not.toThrow()
@@ -156,7 +156,7 @@ describe("a change of the counted replicas (rule 17)", () => {
     )
   })
 
-  it("needs none to lose a disk that is given up, where the others are no majority (I5)", () => {
+  it("needs no confirmation to remove a lost disk if the others are not a majority", () => {
     const [two, three] = [{ 2: { directoryId: "d2'" } }, { 3: { directoryId: "d3'" } }]
     const without = (gone: number, lost: object) => () => {
       const replicas = [1, 2, 3].filter((node) => node !== gone)

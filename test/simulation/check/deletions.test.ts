@@ -11,7 +11,7 @@ const tell = (...observations: ReadonlyArray<Observation>): void => {
   for (const observation of observations) checker.observe(observation)
 }
 
-it("sees a leader that shows what a majority has deleted", () => {
+it("detects a leader that serves records which a majority has deleted", () => {
   tell(commits(0), held, commits(5), commits(7))
   expect(() => tell(held, commits(4))).toThrow(expect.objectContaining({ rule: "deleted-comes-back" }))
   tell(held, { ...commits(0), partition: 1 } as Observation)
@@ -21,7 +21,7 @@ it("allows it after an unclean election", () => {
   tell(held, { _tag: "MarkerAppended", ...at, epoch: 1, offset: 3, unclean: true }, commits(0))
 })
 
-it("does not take a node for a later leader that applies an old election late", () => {
+it("does not mistake a node that applies an old election late for a later leader", () => {
   const late: Observation = { ...commits(0), node: 2, epoch: 0 } as Observation
   tell(commits(0), held, late)
   expect(() => tell(commits(0), held, { ...late, epoch: 2 } as Observation)).toThrow()

@@ -49,7 +49,7 @@ describe("histories that could have happened", () => {
     }
   })
 
-  it("an unanswered write happens late, early, or never", () => {
+  it("a write without a response happens late, early, or never", () => {
     const lost: Line = ["create", "A 1", 0, FOREVER, "unknown"]
     expect(verdict(lost, ["read", null, 1, 2, "ok", null])).toBe("linearizable")
     expect(verdict(lost, ["read", null, 1, 2, "ok", null], ["read", null, 3, 4, "ok", "A 1"])).toBe("linearizable")
@@ -76,7 +76,7 @@ describe("histories that could not", () => {
     expect(found).toBe("violation")
   })
 
-  it("two creations of one name, a refusal for no reason, a write that was lost", () => {
+  it("two creations of one name, a rejection for no reason, a lost write", () => {
     expect(verdict(["create", "A 1", 0, 1, "ok"], ["create", "B 1", 2, 3, "ok"])).toBe("violation")
     expect(verdict(["create", "A 1", 0, 1, "refused", "TOPIC_ALREADY_EXISTS"])).toBe("violation")
     expect(verdict(["create", "A 1", 0, 1, "ok"], ["read", null, 2, 3, "ok", null])).toBe("violation")
@@ -97,7 +97,7 @@ describe("histories that could not", () => {
 })
 
 describe("the search", () => {
-  it("gives up where it would take too long", () => {
+  it("gives up if it would take too long", () => {
     const wide = Array.from({ length: 30 }, (_, i): Line => ["set", `A ${i}`, i + 2, FOREVER, "unknown"])
     const found = judge(
       "t",
@@ -107,7 +107,7 @@ describe("the search", () => {
     expect(found).toBe("undecided")
   })
 
-  it("agrees with every order that really happened, and sees one answer changed where that shows", () => {
+  it("accepts every order that really happened, and detects a changed response", () => {
     fc.assert(
       fc.property(fc.integer(), (seed) => {
         const operations = simulate(new Prng(seed))
@@ -122,7 +122,7 @@ describe("the search", () => {
   })
 })
 
-/** Operations of three clients on one register, each taking effect at a moment between its call and its answer. */
+/** Generates operations of three clients on one register, each taking effect between its call and its response. */
 const simulate = (random: Prng): ReadonlyArray<Operation> => {
   const planned = Array.from({ length: random.between(1, 12) }, (_, i) => {
     const calledAt = random.between(0, 40) + i / 100
@@ -137,7 +137,7 @@ const simulate = (random: Prng): ReadonlyArray<Operation> => {
   for (const { kind, value, calledAt, returnedAt } of planned.sort((a, b) => a.effectAt - b.effectAt)) {
     const tried = { kind, value, calledAt, returnedAt, outcome: "ok" as const, answer: kind === "read" ? state : null }
     const next = nextState(state, tried)
-    // Some answers get lost, whether the operation took effect or not.
+    // Some responses are lost, whether or not the operation took effect.
     const heard = random.chance(0.8)
     const outcome = !heard ? "unknown" : next === undefined ? "refused" : "ok"
     done.push({ ...tried, outcome, returnedAt: heard ? returnedAt : FOREVER })
@@ -156,7 +156,7 @@ describe("the checker", () => {
     value: string | null
   ) => cluster.tell({ _tag: "MetadataReturn", client: 1, operation, outcome, value })
 
-  it("judges each key when the run is over, and tells how", () => {
+  it("checks each key at the end of the run, and reports the verdict", () => {
     const cluster = new FakeCluster()
     call(cluster, 0, "create", "A 1")
     answer(cluster, 0, "ok", null)

@@ -13,7 +13,7 @@ const committed = (minInSync = 1): FakeCluster => {
 
 const rule = (name: string) => expect.objectContaining({ rule: name })
 
-describe("one leader an epoch and process lifetime", () => {
+describe("one leader per epoch and process run", () => {
   it("allows a clean fail-over", () => {
     const cluster = committed()
     cluster.elected(2, 1)
@@ -22,14 +22,14 @@ describe("one leader an epoch and process lifetime", () => {
     cluster.replicate(1, 3, batchOf(["d"]), 2)
   })
 
-  it("sees two leaders of an epoch, also two lives of one node (rule 19)", () => {
+  it("detects two leaders of an epoch, including two incarnations of one node (rule 19)", () => {
     expect(() => committed().leads(2, 0, 0)).toThrow(rule("epoch-two-leaders"))
     const cluster = committed()
     cluster.restart(1)
     expect(() => cluster.leads(1, 0, 0)).toThrow(rule("epoch-two-leaders"))
   })
 
-  it("sees an append after the promise (rule 9), and one by who does not lead", () => {
+  it("detects an append after the promise (rule 9), and an append by a non-leader", () => {
     const cluster = committed()
     cluster.leaves(1, 0)
     expect(() => cluster.append(1, 0, 3, batchOf(["d"]))).toThrow(rule("epoch-append-after-leaving"))
@@ -39,20 +39,20 @@ describe("one leader an epoch and process lifetime", () => {
 })
 
 describe("partition log matching", () => {
-  it("sees a follower with another batch, or with one that its leader never appended", () => {
+  it("detects a follower with another batch, or with one that its leader never appended", () => {
     const cluster = committed()
     cluster.append(1, 0, 3, batchOf(["d"]))
     expect(() => cluster.append(2, 0, 3, batchOf(["e"]), false)).toThrow(rule("partition-log-matching"))
     expect(() => cluster.append(2, 0, 4, batchOf(["e"]), false)).toThrow(rule("partition-log-matching"))
   })
 
-  it("sees an epoch that begins at two offsets", () => {
+  it("detects an epoch that begins at two offsets", () => {
     const cluster = committed()
     cluster.leads(2, 1, 3)
     expect(() => cluster.marker(3, 1, 1)).toThrow(rule("partition-log-matching"))
   })
 
-  it("sees a leader that leaves a hole, and a log that does", () => {
+  it("detects a gap left by a leader, and a gap in a log", () => {
     expect(() => committed().append(1, 0, 4, batchOf(["d"]))).toThrow(rule("partition-log-matching"))
     const cluster = committed()
     cluster.append(1, 0, 3, batchOf(["d"]))
@@ -63,17 +63,17 @@ describe("partition log matching", () => {
 })
 
 describe("high watermark", () => {
-  it("sees it fall", () => {
+  it("detects a decrease", () => {
     expect(() => committed().highWatermark(1, 0, 1)).toThrow(rule("high-watermark-falls"))
   })
 
-  it("lets the next process begin below", () => {
+  it("lets the next process start lower", () => {
     const cluster = committed()
     cluster.restart(2)
     cluster.highWatermark(2, 0, 1, "follower")
   })
 
-  it("sees it pass the log end, or stop inside of a batch", () => {
+  it("detects it pass the log end, or stop inside of a batch", () => {
     expect(() => committed().highWatermark(1, 0, 4)).toThrow(rule("high-watermark-beyond-log"))
     const cluster = committed()
     cluster.append(1, 0, 3, batchOf(["d", "e"]))
@@ -82,14 +82,14 @@ describe("high watermark", () => {
     expect(() => cluster.highWatermark(1, 0, 4)).toThrow(rule("high-watermark-inside-batch"))
   })
 
-  it("sees a leader count what is not durable (rule 1)", () => {
+  it("detects a leader count what is not durable (rule 1)", () => {
     const cluster = committed()
     for (const node of [1, 2]) cluster.append(node, 0, 3, batchOf(["d"]), node === 1)
     cluster.sync(1)
     expect(() => cluster.highWatermark(1, 0, 4)).toThrow(rule("high-watermark-quorum"))
   })
 
-  it("sees an old epoch's record committed by counting, without the marker (Raft, figure 8)", () => {
+  it("detects an old epoch's record committed by counting, without the epoch start record (Raft, figure 8)", () => {
     const cluster = committed()
     for (const node of [1, 2, 3]) cluster.append(node, 0, 3, batchOf(["d"]), node === 1)
     cluster.leaves(1, 0)
@@ -105,7 +105,7 @@ describe("high watermark", () => {
     holds.highWatermark(2, 1, 4)
   })
 
-  it("takes what moves in the turn of leaving for the leader's", () => {
+  it("attributes a move in the event of leaving the epoch to the leader", () => {
     const cluster = committed()
     for (const node of [1, 2]) cluster.append(node, 0, 3, batchOf(["d"]), node === 1)
     cluster.sync(1, 2)
@@ -114,7 +114,7 @@ describe("high watermark", () => {
     for (const node of [1, 2]) expect(() => cluster.highWatermark(node, 0, 5, "follower")).toThrow()
   })
 
-  it("asks for Q beyond the own marker, and for a majority up to it (rule 6)", () => {
+  it("requires Q beyond the leader's epoch start, and a majority up to it (rule 6)", () => {
     const cluster = committed(3)
     cluster.append(1, 0, 3, batchOf(["d"]))
     cluster.append(2, 0, 3, batchOf(["d"]), false)
@@ -129,7 +129,7 @@ describe("high watermark", () => {
     expect(() => cluster.highWatermark(2, 1, 5)).toThrow(rule("high-watermark-quorum"))
   })
 
-  it("allows a commit under an image that the same event left, and none from before", () => {
+  it("allows a commit under an image that was replaced in the same event, but not earlier", () => {
     for (const told of [true, false]) {
       const cluster = committed(1)
       for (const node of [1, 2]) cluster.append(node, 0, 3, batchOf(["d"]), node === 1)
@@ -176,7 +176,7 @@ describe("high watermark", () => {
     }
   })
 
-  it("sees a follower pass what is committed (rule 3), or cover other content", () => {
+  it("detects a follower pass what is committed (rule 3), or cover other content", () => {
     const cluster = committed()
     cluster.append(1, 0, 3, batchOf(["d"]))
     cluster.append(2, 0, 3, batchOf(["d"]), false)
@@ -204,13 +204,13 @@ describe("partition leader completeness", () => {
     return cluster
   }
 
-  it("sees one elected, or leading, without what is committed", () => {
+  it("detects a replica that is elected, or leads, without all committed records", () => {
     partial().elected(2, 1)
     expect(() => partial().elected(3, 1)).toThrow(rule("partition-leader-completeness"))
     expect(() => partial().leads(3, 1, 3)).toThrow(rule("partition-leader-completeness"))
   })
 
-  it("sees a commit by the old leader that the elected one does not hold", () => {
+  it("detects a commit by the old leader that the elected one does not hold", () => {
     const cluster = committed()
     for (const node of [1, 2]) cluster.append(node, 0, 3, batchOf(["d"]), node === 1)
     cluster.sync(1, 2)
@@ -236,7 +236,7 @@ describe("partition leader completeness", () => {
     expect(() => cluster.leads(1, 2, 4)).toThrow(rule("partition-leader-completeness"))
   })
 
-  it("knows what the epoch before committed beside an unclean one, as far as both have it", () => {
+  it("tracks what the previous epoch committed alongside an unclean one, as far as both have it", () => {
     const cluster = committed()
     for (const node of [1, 2, 3]) cluster.append(node, 0, 3, batchOf(["d"]), node === 1)
     for (const node of [1, 2]) cluster.append(node, 0, 4, batchOf(["e"]), node === 1)
@@ -252,7 +252,7 @@ describe("partition leader completeness", () => {
     expect(() => cluster.highWatermark(2, 1, 5, "follower")).toThrow(rule("high-watermark-not-committed"))
   })
 
-  it("sees a cut below the high watermark, or of what is committed", () => {
+  it("detects a truncation below the high watermark, or of committed records", () => {
     expect(() => committed().truncate(2, 0, 1)).toThrow(rule("truncated-below-high-watermark"))
     const cluster = new FakeCluster()
     cluster.image(1)
@@ -263,7 +263,7 @@ describe("partition leader completeness", () => {
     expect(() => cluster.truncate(2, 0, 0)).toThrow(rule("truncated-committed"))
   })
 
-  it("sees a reset beyond what is committed, or below the high watermark (rule 7)", () => {
+  it("detects a reset beyond what is committed, or below the high watermark (rule 7)", () => {
     const reset = (cluster: FakeCluster, offset: number) => () =>
       cluster.tell({ _tag: "Reset", topicId: "topic", partition: 0, node: 2, incarnation: 1, to: { epoch: 0, offset } })
     reset(committed(), 3)()
@@ -273,11 +273,11 @@ describe("partition leader completeness", () => {
 })
 
 describe("records", () => {
-  it("sees one that is committed twice", () => {
+  it("detects one that is committed twice", () => {
     expect(() => committed().replicate(0, 3, batchOf(["a"]))).toThrow(rule("record-twice"))
   })
 
-  it("sees one that is acknowledged and not committed, or elsewhere", () => {
+  it("detects one that is acknowledged and not committed, or elsewhere", () => {
     const cluster = committed()
     cluster.sends(["b", "d"])
     cluster.acked("b", 1, 0)
@@ -307,7 +307,7 @@ describe("records", () => {
     expect(() => back.replicate(0, 4, batchOf(["p1"], [7, 0, 0]))).toThrow(rule("producer-sequence"))
   })
 
-  it("sees one sent twice by a client that may not", () => {
+  it("detects one sent twice by a client that may not", () => {
     const cluster = committed()
     cluster.sends(["d"])
     expect(() => cluster.sends(["d"])).toThrow(rule("record-sent-twice"))
@@ -322,7 +322,7 @@ describe("reads", () => {
     cluster.fetched(3, [], 3)
   })
 
-  it("sees a read of what is not committed, of other content, with a hole, or of nothing", () => {
+  it("detects a read of what is not committed, of other content, with a hole, or of nothing", () => {
     expect(() => committed().fetched(3, ["d"], 3)).toThrow(rule("read-beyond-committed"))
     expect(() => committed().fetched(0, ["a"], 4)).toThrow(rule("read-beyond-committed"))
     expect(() => committed().fetched(0, ["a", "b"], 1)).toThrow(rule("read-beyond-committed"))

@@ -17,23 +17,23 @@ const committed = (): FakeCluster => {
 const rule = (name: string) => expect.objectContaining({ rule: name })
 
 describe("election safety", () => {
-  it("allows one leader a term, told twice, and the next term", () => {
+  it("allows one leader per term, reported twice, and the next term", () => {
     const cluster = committed()
     cluster.raftLeads(1, 1, 2)
     cluster.raftLeads(2, 2, 2)
   })
 
-  it("sees two leaders of a term", () => {
+  it("detects two leaders of a term", () => {
     expect(() => committed().raftLeads(2, 1, 2)).toThrow(rule("raft-two-leaders"))
   })
 
-  it("sees the next process of a node lead on in its old term", () => {
+  it("detects a restarted node that keeps leading its old term", () => {
     const cluster = committed()
     cluster.restart(1)
     expect(() => cluster.raftLeads(1, 1, 2)).toThrow(rule("raft-two-leaders"))
   })
 
-  it("sees a leader that has no majority of durable votes", () => {
+  it("detects a leader that has no majority of durable votes", () => {
     const cluster = committed()
     cluster.raftLeads(2, 2, 2, [2, 3])
     expect(() => committed().raftLeads(2, 2, 2, [2])).toThrow(rule("raft-leader-votes"))
@@ -54,21 +54,21 @@ describe("election safety", () => {
     cluster.votes(1, 2, 3)
   })
 
-  it.each([2, null])("sees a vote that is lost or another in its term (%s)", (candidate) => {
+  it.each([2, null])("detects a vote that is lost or another in its term (%s)", (candidate) => {
     const cluster = new FakeCluster()
     cluster.votes(1, 4, 3)
     cluster.restart(1)
     expect(() => cluster.votes(1, 4, candidate)).toThrow(rule("raft-two-votes"))
   })
 
-  it("asks a new directory for nothing that the old one promised", () => {
+  it("does not hold a new directory to the old one's votes", () => {
     const cluster = new FakeCluster()
     cluster.votes(1, 4, 3)
     cluster.wipe(1)
     cluster.votes(1, 4, 2)
   })
 
-  it("sees a term that falls", () => {
+  it("detects a term that falls", () => {
     const cluster = new FakeCluster()
     cluster.votes(1, 4, 3)
     expect(() => cluster.votes(1, 3, 3)).toThrow(rule("raft-term-falls"))
@@ -76,19 +76,19 @@ describe("election safety", () => {
 })
 
 describe("raft log matching", () => {
-  it("sees other content at the same index and term", () => {
+  it("detects other content at the same index and term", () => {
     const cluster = committed()
     cluster.raftAppend(1, 1, 3, 1, "this")
     expect(() => cluster.raftAppend(2, 1, 3, 1, "that")).toThrow(rule("raft-log-matching"))
   })
 
-  it("sees another predecessor", () => {
+  it("detects another predecessor", () => {
     const cluster = committed()
     cluster.raftAppend(1, 3, 3, 1)
     expect(() => cluster.raftAppend(2, 3, 3, 2)).toThrow(rule("raft-log-matching"))
   })
 
-  it("sees a term that falls along the log, and a gap", () => {
+  it("detects a term that falls along the log, and a gap", () => {
     expect(() => committed().raftAppend(1, 1, 3, 2)).toThrow(rule("raft-log-order"))
     const cluster = committed()
     cluster.raftAppend(1, 1, 4, 1)
@@ -97,19 +97,19 @@ describe("raft log matching", () => {
 })
 
 describe("leader completeness", () => {
-  it("judges at the election, by the log on the disk", () => {
+  it("checks the log on disk at the election", () => {
     const cluster = committed()
     cluster.raftLeads(2, 2, 2)
-    // Node 3 overwrites what was committed, and nobody minds until it leads.
+    // Node 3 overwrites a committed entry, which is not a violation until it leads.
     cluster.raftAppend(3, 2, 2, 1)
     expect(() => cluster.raftLeads(3, 3, 2)).toThrow(rule("raft-leader-completeness"))
   })
 
-  it("sees a leader whose log is too short, as it says itself", () => {
+  it("detects a leader that reports too short a log", () => {
     expect(() => committed().raftLeads(2, 2, 1)).toThrow(rule("raft-leader-completeness"))
   })
 
-  it("sees entries that were not durable missing after a crash", () => {
+  it("detects entries that were not durable missing after a crash", () => {
     const cluster = new FakeCluster()
     for (const node of [1, 2, 3]) cluster.raftAppend(node, 1, 1, 0)
     cluster.sync(1, 2)
@@ -120,7 +120,7 @@ describe("leader completeness", () => {
 })
 
 describe("commits", () => {
-  it("sees a commit index that falls, but not in the next process", () => {
+  it("detects a commit index that falls, but not in the next process", () => {
     const cluster = committed()
     cluster.restart(1)
     cluster.raftCommits(1, 1)
@@ -128,11 +128,11 @@ describe("commits", () => {
     expect(() => cluster.raftCommits(1, 1)).toThrow(rule("raft-commit-falls"))
   })
 
-  it("sees a commit beyond the log", () => {
+  it("detects a commit beyond the log", () => {
     expect(() => committed().raftCommits(1, 3)).toThrow(rule("raft-commit-beyond-log"))
   })
 
-  it("sees a commit that only one of three has durably", () => {
+  it("detects a commit that only one of three has durably", () => {
     const cluster = committed()
     for (const node of [1, 2, 3]) cluster.raftAppend(node, 1, 3, 1)
     cluster.sync(1)
@@ -149,7 +149,7 @@ describe("commits", () => {
     expect(() => cluster.raftCommits(1, 3)).toThrow(rule("raft-commit-quorum"))
   })
 
-  it("does not count a wiped disk for its predecessor, but what that one had", () => {
+  it("does not count a new disk for its predecessor, but counts what the predecessor had", () => {
     const lost = committed()
     lost.wipe(3)
     for (const node of [1, 3]) lost.raftAppend(node, 1, 3, 1)
@@ -162,14 +162,14 @@ describe("commits", () => {
     inTime.raftCommits(1, 3)
   })
 
-  it("sees two entries committed at one index", () => {
+  it("detects two entries committed at one index", () => {
     const cluster = committed()
     cluster.raftAppend(3, 2, 2, 1)
     cluster.sync(3)
     expect(() => cluster.raftCommits(3, 2)).toThrow(rule("raft-state-machine-safety"))
   })
 
-  it("sees entries applied out of order, twice, or with a gap", () => {
+  it("detects entries applied out of order, twice, or with a gap", () => {
     const cluster = committed()
     cluster.raftApplies(2, 1)
     cluster.raftApplies(2, 2)
@@ -179,7 +179,7 @@ describe("commits", () => {
     cluster.raftApplies(2, 1)
   })
 
-  it("goes on after a snapshot that was installed", () => {
+  it("continues after an installed snapshot", () => {
     const cluster = committed()
     const snapshot = { index: 2, term: 1, configuration: cluster.at(1).configuration, payload: new Uint8Array() }
     cluster.wipe(3)

@@ -30,8 +30,8 @@ const huntAll = async (given: Partial<HuntOptions> & Pick<HuntOptions, "jobs">) 
 }
 const rules = (failures: ReadonlyArray<RunResult>) => failures.map((one) => [one.seed, one.violation?.rule])
 
-describe("a hunt", () => {
-  it("runs every seed once, and names what failed, threw or died", async () => {
+describe("a fuzz run", () => {
+  it("runs every seed once, and reports those that failed, threw or crashed", async () => {
     const { failures, data } = await huntAll({ jobs: jobs(1, 20) })
     expect(rules(failures)).toEqual([
       [3, "assertion: three is not allowed"],
@@ -51,7 +51,7 @@ describe("a hunt", () => {
     expect(data.seeds).toBe(2)
   })
 
-  it("ends a run that does not end by itself, and goes on behind it", async () => {
+  it("kills a run that hangs, and continues with the next seed", async () => {
     const { failures, data } = await huntAll({ jobs: jobs(1_010, 1_016), processes: 1, seedMsMax: 1_000 })
     expect(rules(failures)).toEqual([[1_013, "process hung"]])
     expect(data.seeds).toBe(7)
@@ -61,7 +61,7 @@ describe("a hunt", () => {
     expect((await huntAll({ jobs: jobs(1, 9), forMs: 0 })).data.seeds).toBe(0)
   })
 
-  it("says so when the world cannot be loaded", async () => {
+  it("reports a simulation module that cannot be loaded", async () => {
     await expect(huntAll({ jobs: jobs(1, 2), world: `${WORLD}.gone` })).rejects.toThrow("before a seed began")
   })
 })
@@ -81,7 +81,7 @@ describe("a failing seed", () => {
     const options = optionsOf(shrunk.job)
     expect(options).toMatchObject({ voters: 3, crashWeight: 1, bias: "none", lossChance: 0, consumers: 0, topics: 1 })
     expect(options.safetyMs).toBeLessThanOrEqual(201)
-    // Neither can be had more simply.
+    // Neither option can be simplified further.
     for (const set of ["voters=2", "crashWeight=0"])
       expect(runJob(run, { seed, sets: [...shrunk.job.sets, set] }).ok).toBe(true)
   })
@@ -113,7 +113,7 @@ describe("a failing seed", () => {
 })
 
 describe("a scenario file", () => {
-  it("holds overrides and remarks", () => {
+  it("holds overrides and comments", () => {
     const sets = readScenario(new URL("./testdata/scenario.txt", import.meta.url).pathname)
     expect(sets).toEqual(["bias=figure8", "voters=5"])
     expect(optionsOf({ seed: 1, sets })).toMatchObject({

@@ -1,6 +1,6 @@
 /**
- * Seeds over child processes. Jobs are taken from an iterator in order, some at a time; results come as they are ready. A
- * process that dies or does not answer is a finding like any other: its seed failed, and another process goes on.
+ * Runs seeds in child processes (a fuzz run). Jobs are taken from an iterator in order, in chunks, and results arrive
+ * as they finish. If a process crashes or hangs, its seed counts as failed and a new process continues.
  */
 import { type ChildProcess, fork } from "node:child_process"
 import { failed, type Job } from "./Jobs.ts"
@@ -10,24 +10,27 @@ export interface HuntOptions {
   readonly world: string
   readonly jobs: Iterator<Job>
   readonly processes: number
-  /** Jobs that one process is given at a time. */
+  /** The number of jobs sent to a process at a time. */
   readonly chunk: number
   readonly stopAtFailure: boolean
   /** Real time after which no further chunk is handed out. */
   readonly forMs: number
-  /** A seed that takes longer in real time is taken for hung. */
+  /** The real time after which a seed counts as hung. */
   readonly seedMsMax?: number
   readonly execArgv?: ReadonlyArray<string>
   readonly env?: Readonly<Record<string, string>>
-  /** A process that must have loaded a mutation and has not is an error. */
+  /** Whether each process must have loaded a mutation. If one has not, the run fails. */
   readonly planted?: boolean
   readonly onFinished: (finished: Finished) => void
 }
 
 const WORKER = new URL("./worker.ts", import.meta.url).pathname
-/** Many times what a seed takes on a busy machine, or a process to load the world. */
+/** Many times longer than a seed, or loading the simulation, takes on a busy host. */
 const PATIENCE_MS = 120_000
-/** Those that run now, of all hunts of this process. A child in an endless loop does not notice that its parent is gone. */
+/**
+ * The running children of all fuzz runs in this process. A child in an endless loop would not notice that its parent
+ * has exited.
+ */
 const children = new Set<ChildProcess>()
 
 process.on("exit", () => {
@@ -62,7 +65,7 @@ export const hunt = async (options: HuntOptions): Promise<void> => {
   await Promise.all(lanes)
 }
 
-/** One process until it has no more to do or ends; answers the jobs that it took and did not do. */
+/** Runs one process until it has no more work or exits. Returns the jobs that it took but did not run. */
 const work = (
   options: HuntOptions,
   first: ReadonlyArray<Job>,
@@ -72,7 +75,7 @@ const work = (
   new Promise((resolve, reject) => {
     const child = start(options)
     children.add(child)
-    // The first of them is under way once the process is ready.
+    // The first job is running once the process is ready.
     let jobs = first
     let ready = false
     let cause = "process died"
@@ -112,7 +115,7 @@ const work = (
       clearTimeout(watchdog)
       const [current, ...left] = jobs
       if (current === undefined) return resolve([])
-      // Before its first seed it is the tool that is broken, not a run.
+      // A failure before the first seed is a failure of the tool, not of a run.
       if (!ready) return reject(new Error(`${cause} (${signal ?? code}) before a seed began\n${errors}`))
       done({ _tag: "Finished", result: failed(current.seed, cause, errors), tookMs: 0 })
       resolve(left)

@@ -1,6 +1,6 @@
 /**
- * One seed with its overrides, run to a result. What a machine throws is a result too: an assertion names itself as the rule
- * that was broken, so that a hunt, a shrink and a mutation's table treat it like a checker's finding.
+ * Runs one seed with its overrides. An exception is a result too: a failed assertion becomes the name of the broken
+ * rule, so that fuzzing, shrinking and mutation testing treat it like a checker's finding.
  */
 import { readFileSync } from "node:fs"
 import { pathToFileURL } from "node:url"
@@ -15,10 +15,10 @@ export interface Job {
   readonly sets: ReadonlyArray<string>
 }
 
-/** The module that builds and runs a world; another one may be given, which is how the tools themselves are tested. */
+/** The default module that builds and runs a simulation. The tools' own tests pass another one. */
 export const DEFAULT_WORLD = new URL("../Simulation.ts", import.meta.url).pathname
 
-/** The server's own layers instead of the machines alone. */
+/** The module that simulates the real server layers instead of the state machines alone. */
 export const SERVER_WORLD = new URL("../server/ServerSimulation.ts", import.meta.url).pathname
 
 export const loadWorld = async (path: string): Promise<RunSimulation> => {
@@ -46,7 +46,7 @@ export const runJob = (run: RunSimulation, job: Job, trace?: Trace | undefined):
   }
 }
 
-/** A run that came to no result of its own. */
+/** Returns the result for a run that produced none itself. */
 export const failed = (seed: number, rule: string, message: string): RunResult => ({
   seed,
   ok: false,
@@ -57,7 +57,7 @@ export const failed = (seed: number, rule: string, message: string): RunResult =
   hash: 0
 })
 
-/** A file of `key=value` lines; `#` begins a remark. */
+/** Reads a file of `key=value` lines. `#` starts a comment. */
 export const readScenario = (path: string): ReadonlyArray<string> =>
   readFileSync(path, "utf8")
     .split("\n")
@@ -69,6 +69,6 @@ export const readScenario = (path: string): ReadonlyArray<string> =>
     )
     .filter((line) => line !== "")
 
-/** How a shell repeats it; `script` runs the world in question. */
+/** Returns the shell command that reproduces a job. `script` is the npm script of its simulator. */
 export const commandOf = ({ seed, sets }: Job, script = "simulate"): string =>
   [`npm run ${script} -- --seed`, seed, ...sets.map((set) => `--set ${set}`)].join(" ")

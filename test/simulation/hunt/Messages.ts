@@ -1,8 +1,8 @@
-/** What a hunt and its child processes say to each other. */
+/** The messages between a fuzz run and its child processes. */
 import type { RunResult } from "../kernel/RunResult.ts"
 import type { Job } from "./Jobs.ts"
 
-/** Run in order, each answered by a `Finished`, until the last one or, if so wished, the first that fails. */
+/** Jobs to run in order, each followed by a `Finished` message. Optionally stops at the first failure. */
 export interface ToWorker {
   readonly jobs: ReadonlyArray<Job>
   readonly stopAtFailure: boolean
@@ -16,5 +16,5 @@ export interface Finished {
 }
 
 export type FromWorker =
-  /** The world is loaded; `planted`: whether the mutation it was started with is in it. */
+  /** The simulation is loaded. `planted` is whether its mutation was applied. */
   { readonly _tag: "Ready"; readonly planted: boolean } | Finished

@@ -1,10 +1,10 @@
-/** What a hunt came to, added up as its results arrive, and as text. */
+/** Accumulates the results of a fuzz run, and renders them as text. */
 import { Coverage, type CoverageCounts, EXPECTED_STATES, renderCoverage } from "../kernel/Coverage.ts"
 import type { RunResult } from "../kernel/RunResult.ts"
 import { commandOf, type Job } from "./Jobs.ts"
 import type { Finished } from "./Messages.ts"
 
-/** Failures that are kept whole; the others are only counted. */
+/** The number of failures kept in full. Further failures are only counted. */
 const FAILURES_MAX = 100
 
 export interface SummaryData {
@@ -32,7 +32,7 @@ export class Summary {
   #slowestMs = 0
   #slowestSeed = 0
 
-  /** `expected`: the states that a hunt warns about when it never saw them. */
+  /** `expected` lists the states to warn about if they were never seen. */
   constructor(expected: ReadonlyArray<string> = EXPECTED_STATES) {
     this.#expected = expected
   }

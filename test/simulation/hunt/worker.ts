@@ -1,4 +1,6 @@
-/** A child process of a hunt: runs the jobs it is given and answers each. Its first argument is the world's module. */
+/**
+ * A child process of a fuzz run, which runs jobs and reports each result. Its first argument is the simulation module.
+ */
 import { isPlanted } from "../mutation/planted.ts"
 import { loadWorld, runJob } from "./Jobs.ts"
 import type { FromWorker, ToWorker } from "./Messages.ts"
@@ -13,12 +15,12 @@ const runAll = async ({ jobs, stopAtFailure }: ToWorker): Promise<void> => {
     const result = runJob(run, job)
     say({ _tag: "Finished", result, tookMs: performance.now() - startedMs })
     if (stopAtFailure && !result.ok) return
-    // Weak references hold what they have shown until the loop turns: a row of runs would keep all their worlds.
+    // Weak references keep their targets alive until the next tick, so consecutive runs would retain all their state.
     await new Promise(setImmediate)
   }
 }
 
 process.on("message", (jobs: ToWorker) => void runAll(jobs))
-// The parent went away: nobody reads the results.
+// The parent has exited, so the results are not needed.
 process.on("disconnect", () => process.exit(0))
 say({ _tag: "Ready", planted: isPlanted() })

@@ -1,6 +1,6 @@
 /**
- * Faults that answer what a node just did: the famous bad moments, which chance alone hits once in a million seeds. One bias a
- * run, drawn with the options. It learns of deeds from observations and from what is written to the disks.
+ * Faults that react to what a node just did, to hit the well-known critical moments that chance alone hits once in a
+ * million seeds. Each run has one bias, drawn with the options. It watches the observations and the disk writes.
  */
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
 import { decodeCommand } from "../../../packages/core/src/metadata/CommandCodec.ts"
@@ -13,7 +13,7 @@ import type { Kernel } from "./Kernel.ts"
 import { between, isolating } from "./Links.ts"
 import type { Options } from "./Options.ts"
 
-/** A node alone with a quick disk would restart a thousand times a second, and each start reads all that is on the disk. */
+/** A single node with a fast disk would restart a thousand times per second, and each start reads the whole disk. */
 const KILLS_MAX = 150
 
 export class Bias {
@@ -22,11 +22,11 @@ export class Bias {
   readonly #faults: Faults
   readonly #options: Options
   readonly #random: Prng
-  /** Of the metadata log, as far as observations tell. */
+  /** The leader of the metadata log, according to the observations. */
   #controller: number | undefined
   #slow: number | undefined
   #kills = 0
-  /** By partition, as far as observations tell; only a bias that asks for it fills it. */
+  /** The leader of each partition, according to the observations. Filled only for biases that need it. */
   readonly #leaders = new Map<string, number>()
 
   constructor(kernel: Kernel, port: FaultPort, faults: Faults) {
@@ -60,7 +60,7 @@ export class Bias {
     }
   }
 
-  /** A replica is about to be counted: its leader must not hear of it. */
+  /** Isolates the leader when a replica is about to be counted, so that it does not learn of the change. */
   #proposed(entry: Entry): void {
     if (entry.kind !== EntryKind.Command) return
     const command = decodeCommand(entry.payload)
@@ -97,7 +97,7 @@ export class Bias {
     const promise = record._tag === "Replica" && record.write._tag === "Promise"
     const vote = record._tag === "HardState" && record.hardState.vote !== null
     if (!promise && (!vote || this.#options.biasPartitionsOnly)) return
-    // Votes and promises come often; each answered by a crash would leave nothing to look at.
+    // Votes and promises are frequent, and a crash after each one would prevent any progress.
     if (!this.#random.chance(this.#options.biasChance * 0.5)) return
     switch (this.#options.bias) {
       case "killPromised":
@@ -115,7 +115,7 @@ export class Bias {
     }
   }
 
-  /** Some round trips and syncs from now, or at once. */
+  /** Returns a delay of a few round trips or syncs, or 0. */
   #shortly(): number {
     const { delayMs, jitterMs, fsyncMs, fsyncJitterMs } = this.#options
     const stepMs = this.#random.chance(0.5) ? delayMs + jitterMs : fsyncMs + fsyncJitterMs
@@ -131,7 +131,7 @@ export class Bias {
     const direction = this.#random.pick(["in", "out", "both", "both"] as const)
     const links = isolating(node, this.#port.nodes, direction)
     if (links.length === 0) return
-    // Often one peer stays in reach: a leader that still hears somebody.
+    // Often one peer stays reachable, so that the leader is not completely alone.
     const friend = this.#random.chance(0.4) ? this.#random.pick(this.#port.nodes) : undefined
     const cut = links.filter(([from, to]) => from !== friend && to !== friend)
     this.#faults.note(
@@ -141,7 +141,7 @@ export class Bias {
     this.#faults.cut(friend === node ? links : cut, exponential(this.#random, this.#options.faultMs))
   }
 
-  /** Followers hear the leader, the controller does not. */
+  /** Cuts the leader's link to the controller, but not to its followers. */
   #mute(node: number): void {
     const controller = this.#controller
     if (controller === undefined || controller === node) return
@@ -149,7 +149,7 @@ export class Bias {
     this.#faults.cut([[node, controller]], exponential(this.#random, this.#options.faultMs))
   }
 
-  /** The leader and one other go on together, cut off from the rest. */
+  /** Isolates the leader together with one other node. */
   #isolateTwo(node: number): void {
     const others = this.#port.nodes.filter((other) => other !== node && other !== this.#controller)
     if (others.length === 0) return
@@ -159,7 +159,7 @@ export class Bias {
     this.#faults.cut(between(two, rest), exponential(this.#random, this.#options.faultMs))
   }
 
-  /** The leader reaches one follower at most, and dies soon. */
+  /** Lets the leader reach at most one follower, and crashes it soon. */
   #figure8(node: number): void {
     if (!this.#port.isUp(node)) return
     const others = this.#port.nodes.filter((other) => other !== node)

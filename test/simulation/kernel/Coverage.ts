@@ -1,7 +1,7 @@
 /**
- * Which states runs have seen, and how often: a simulator that never truncates a log proves nothing about truncation. A name
- * is a short phrase; every observation counts itself as `observed.<tag>`, every fault as `fault.<name>`, and what the network
- * and the disks do as `network.<what>` and `disk.<what>`.
+ * Counts the states that runs have reached, because a simulator that never truncates a log proves nothing about
+ * truncation. A state's name is a short phrase. Observations count as `observed.<tag>`, faults as `fault.<name>`, and
+ * network and disk events as `network.<what>` and `disk.<what>`.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 
@@ -9,7 +9,7 @@ export type CoverageCounts = Readonly<Record<string, number>>
 
 const prefixed = (prefix: string, names: string): ReadonlyArray<string> => names.split(" ").map((name) => prefix + name)
 
-/** A hunt warns about each of these that it never saw. */
+/** The states that a fuzz run warns about if it never reached them. */
 export const EXPECTED_STATES: ReadonlyArray<string> = [
   ...prefixed("observed.", "Started Crashed RaftRole RaftAppended RaftSnapshot RaftApplied RaftCommit RaftVoteDurable"),
   ...prefixed("observed.", "Leads LeftEpoch Appended MarkerAppended Truncated Reset HighWatermark Confirmed Elected"),
@@ -60,7 +60,7 @@ export const EXPECTED_STATES: ReadonlyArray<string> = [
   "client.create on a fenced node",
   "client.retry",
   "client.propose again",
-  // What checkers had to judge.
+  // Cases that the checkers had to check.
   "check.confirmed",
   "check.set change confirmed",
   "check.truncation compared",
@@ -81,7 +81,7 @@ export const EXPECTED_STATES: ReadonlyArray<string> = [
   "disk.torn"
 ]
 
-/** The same for runs of the server's own layers. */
+/** The expected states of the server simulator. */
 export const SERVER_STATES: ReadonlyArray<string> = [
   ...prefixed("observed.", "Fault Leads RaftRole"),
   ...prefixed("client.", "acknowledged committed transactions"),
@@ -97,11 +97,11 @@ export const SERVER_STATES: ReadonlyArray<string> = [
   )
 ]
 
-/** A name that is made up at run time would otherwise grow the table without end. */
+/** Without a limit, names generated at run time could grow the table indefinitely. */
 const STATES_MAX = 1_000
 
 export class Coverage {
-  /** Boxed: counting is a look-up and no store. */
+  /** The counts are boxed, so that counting is a lookup without a store. */
   readonly #counts = new Map<string, { times: number }>()
 
   count(state: string, times = 1): void {
@@ -122,7 +122,7 @@ export class Coverage {
     return this.#counts.get(state)?.times ?? 0
   }
 
-  /** In the order of names. */
+  /** The counts, sorted by name. */
   get counts(): CoverageCounts {
     const names = [...this.#counts.keys()].sort()
     return Object.fromEntries(names.map((state) => [state, this.of(state)]))

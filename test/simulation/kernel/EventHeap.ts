@@ -1,6 +1,6 @@
 /**
- * Virtual time: what is to happen, soonest first. Events of one moment come out in the order in which they were put in, so a
- * run depends on nothing but its seed. Actions are not run here: `Kernel` takes them out one by one.
+ * The queue of future events in virtual time, earliest first. Simultaneous events come out in insertion order, so a run
+ * depends only on its seed. `Kernel` takes the events out and runs them.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import { type DeadlineHandle, DeadlineHeap } from "../../../packages/core/src/base/DeadlineHeap.ts"
@@ -20,7 +20,7 @@ export class SimEvent implements Timer {
   }
 }
 
-/** More than any sane run keeps waiting: a world that leaks timers is stopped rather than slowed down. */
+/** More than any sane run has pending. A simulation that leaks timers fails instead of slowing down. */
 const EVENTS_MAX = 200_000
 
 export class EventHeap {
@@ -43,7 +43,7 @@ export class EventHeap {
     return event
   }
 
-  /** False when it had run or been cancelled before: cancelling twice is legal. */
+  /** Cancels an event. Returns false if it has already run or been canceled, which is allowed. */
   cancel(timer: Timer): boolean {
     assert(timer instanceof SimEvent && timer.handle !== undefined, "a timer must come from this heap")
     return this.#heap.remove(timer.handle)

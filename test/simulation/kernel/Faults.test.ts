@@ -22,7 +22,7 @@ const WEIGHTS = [
   "slowDiskWeight"
 ]
 
-/** Five nodes that note what is done to them. */
+/** Five nodes that record what is done to them. */
 const world = (sets: ReadonlyArray<string>, mayWipe = true) => {
   const base = [
     "voters=5",
@@ -87,7 +87,7 @@ const pairs = [0, 1, 2, 3, 4].flatMap((from) =>
 )
 
 describe("faults", () => {
-  it("of every kind come, end, and are all undone by healing", () => {
+  it("of every kind occur, end, and are all undone by healing", () => {
     const { kernel, faults, up, paused, seen, run } = world(["faultEveryMs=40", ...WEIGHTS.map((key) => `${key}=1`)])
     run(1_000)
     for (const key of WEIGHTS) expect(kernel.coverage.of(`fault.${key.slice(0, -6)}`), key).toBeGreaterThan(0)
@@ -102,7 +102,7 @@ describe("faults", () => {
     expect(kernel.waiting).toBe(0)
   })
 
-  it("that are not there do not come", () => {
+  it("with weight 0 do not occur", () => {
     const { kernel, run } = world([
       "faultEveryMs=40",
       ...WEIGHTS.map((key) => `${key}=${key === "crashWeight" ? 1 : 0}`)
@@ -112,7 +112,7 @@ describe("faults", () => {
     expect(kinds).toEqual(["fault.crash", "fault.restart"])
   })
 
-  it("of one kind come at the same times whether another is there or not", () => {
+  it("of one kind occur at the same times whether or not another kind is enabled", () => {
     const timesOf = (sets: ReadonlyArray<string>) => {
       const { seen, kernel, run } = world([
         "faultEveryMs=40",
@@ -218,7 +218,7 @@ describe("a bias", () => {
     faults.heal()
   })
 
-  it("killPromised crashes who wrote a promise or a vote, killController the controller", () => {
+  it("killPromised crashes the node that wrote a promise or a vote, and killController the controller", () => {
     const promise = { _tag: "Replica", topicId: "t", partition: 0, write: { _tag: "Promise", epoch: 4 } } as const
     for (const [bias, victim] of [
       ["killPromised", 1],

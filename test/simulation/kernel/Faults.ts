@@ -1,9 +1,10 @@
 /**
- * The faults of one run: what chance does to the world while safety is checked, and the healing before liveness is.
+ * The random faults of a run's safety phase, and the healing before its liveness phase.
  *
- * Each kind of fault comes at its own times from a stream of its own, so that taking one away shifts no other. A fault with a
- * duration is undone by a timer or by `heal`. What answers the nodes' own deeds is in `Bias`. Nodes are reached through a port,
- * links and disks directly. Not here: what a crash keeps (`SimDisk`), what a message suffers without a fault (`SimNetwork`).
+ * Each kind of fault has its own random stream, so disabling one does not shift the others. A fault with a duration is
+ * undone by a timer or by `heal`. Nodes are reached through a port, and links and disks directly. See `Bias` for faults
+ * that react to the nodes, `SimDisk` for what a crash keeps, and `SimNetwork` for message loss and delay without a
+ * fault.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
@@ -23,23 +24,23 @@ export type FaultyDisk = Pick<SimDisk, "slowDown" | "calm" | "watch">
 export type FaultyNetwork = Pick<SimNetwork, "cut" | "mend" | "slowDown" | "reset" | "calm">
 
 export interface FaultPort {
-  /** In rising order; the same through a run. */
+  /** In ascending order, and constant during a run. */
   readonly nodes: ReadonlyArray<number>
   readonly isUp: (node: number) => boolean
   readonly isPaused: (node: number) => boolean
-  /** Of a node that is up, paused or not. */
+  /** Crashes a node that is up, paused or not. */
   readonly crash: (node: number) => void
-  /** Of a node that is down. */
+  /** Starts a node that is down. */
   readonly start: (node: number) => void
   readonly pause: (node: number) => void
   readonly resume: (node: number) => void
-  /** Of a node that is down: an empty disk and another directory id. */
+  /** Gives a node that is down an empty disk with a new directory id. */
   readonly wipe: (node: number) => void
-  /** One object a node, through crashes and wipes. */
+  /** Returns the node's disk, which is the same object across crashes and wipes. */
   readonly disk: (node: number) => FaultyDisk
-  /** Absent: the kernel's own. */
+  /** Defaults to the kernel's network. */
   readonly network?: FaultyNetwork
-  /** Whether the quorums of this moment survive the loss of what this node holds. */
+  /** Whether the current quorums survive the loss of this node's data. */
   readonly mayWipe: (node: number) => boolean
 }
 
@@ -51,7 +52,7 @@ interface Active {
   readonly timer: Timer
 }
 
-/** A wiped replica stays in the denominator, so what may be lost is what a quorum can spare. */
+/** A wiped replica still counts toward the quorum size, so only what a quorum can spare may be lost. */
 const spare = (members: number): number => members - (Math.floor(members / 2) + 1)
 
 export class Faults {
@@ -73,7 +74,7 @@ export class Faults {
     this.#bias = new Bias(kernel, port, this)
   }
 
-  /** Between the start and the healing. */
+  /** Whether the safety phase is in progress. */
   get running(): boolean {
     return this.#running
   }
@@ -82,7 +83,7 @@ export class Faults {
     return this.#active.size
   }
 
-  /** The safety phase begins. Nodes are up. */
+  /** Starts the safety phase. The nodes must be up. */
   start(): void {
     assert(!this.#running, "faults are started once")
     this.#running = true
@@ -92,7 +93,10 @@ export class Faults {
     this.#bias.start()
   }
 
-  /** Everything is undone, and nothing comes any more: all nodes up, links whole, disks healthy. Its caller observes `Healed`. */
+  /**
+   * Undoes all faults and stops new ones: all nodes are up, and all links and disks are healthy. The caller observes
+   * `Healed`.
+   */
   heal(): void {
     this.#running = false
     for (const timer of this.#timers) this.#kernel.cancel(timer)
@@ -110,7 +114,7 @@ export class Faults {
     }
   }
 
-  /** Something to be done later unless the world heals before. */
+  /** Schedules an action, which is canceled by healing. */
   later(delayMs: number, action: () => void): void {
     if (!this.#running) return
     const timer = this.#kernel.after(delayMs, "fault", () => {
@@ -120,7 +124,7 @@ export class Faults {
     this.#timers.add(timer)
   }
 
-  /** Something that ends after a while, or when the world heals. */
+  /** Calls `undo` after `durationMs`, or at healing. */
   lasts(durationMs: number, undo: Undo): void {
     const active: Active = {
       undo,
@@ -138,9 +142,9 @@ export class Faults {
     this.#kernel.observe({ _tag: "Fault", what })
   }
 
-  // Deeds, shared with the biases.
+  // Fault actions, shared with the biases.
 
-  /** Down for `downMs`, then started again. False when it is down already. */
+  /** Crashes a node and restarts it after `downMs`. Returns false if it is already down. */
   crash(node: number, downMs: number, name = "crash"): boolean {
     if (!this.#running || !this.#port.isUp(node)) return false
     this.note(name, `${name} node ${node}`)
@@ -149,7 +153,7 @@ export class Faults {
     return true
   }
 
-  /** An empty disk under the old number, as often as the quorums can spare one. */
+  /** Gives a node an empty disk, if the quorums can spare one. */
   wipe(node: number, downMs: number): boolean {
     const { voters, replicationFactor, wipesMax } = this.#options
     const bound = Math.min(wipesMax, spare(voters), spare(replicationFactor))
@@ -181,7 +185,7 @@ export class Faults {
     const random = this.#kernel.stream(`fault ${name}`)
     const next = () =>
       this.later(exponential(random, this.#options.faultEveryMs / weight), () => {
-        // Drawn apart from what the fault itself draws: it may draw more or less as the world stands.
+        // Drawn separately, because the number of draws that the fault makes depends on the simulation's state.
         const lastsMs = exponential(random, durationMs)
         const undo = act(random.fork())
         if (undo !== undefined) this.lasts(lastsMs, undo)
@@ -213,7 +217,7 @@ export class Faults {
     if (up.length > 0) this.crash(random.pick(up), exponential(random, this.#options.downMs))
   }
 
-  /** The power fails. */
+  /** Simulates a power failure of all nodes. */
   #crashAll(random: Prng): undefined {
     for (const node of this.#port.nodes) this.crash(node, exponential(random, this.#options.downMs), "crashAll")
   }

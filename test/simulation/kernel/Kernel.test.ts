@@ -14,7 +14,7 @@ const calm = () => {
 const stop = () => undefined
 
 describe("the event heap", () => {
-  it("gives events by time, equal ones in the order of their making, and forgets cancelled ones", () => {
+  it("returns events by time, simultaneous ones in insertion order, and drops canceled ones", () => {
     const heap = new EventHeap()
     const seen: Array<string> = []
     for (const [due, label] of [
@@ -35,7 +35,7 @@ describe("the event heap", () => {
 })
 
 describe("the kernel", () => {
-  it("stands at the end of its time, and stops where it is told to", () => {
+  it("advances to the end time, and stops on request", () => {
     const kernel = new Kernel(1, calm())
     const seen: Array<number> = []
     for (const due of [1, 2, 3, 4]) kernel.after(due, "x", () => seen.push(kernel.nowMs()))
@@ -47,7 +47,7 @@ describe("the kernel", () => {
     expect(() => kernel.after(-1, "x", stop)).toThrow("past")
   })
 
-  it("tells observers in their order and counts what it was told", () => {
+  it("notifies observers in order and counts the observations", () => {
     const kernel = new Kernel(1, calm())
     const seen: Array<string> = []
     kernel.addObserver((observation, at) => seen.push(`1 ${observation._tag} ${at}`))
@@ -63,7 +63,7 @@ describe("the kernel", () => {
     expect(hashes[0]).not.toBe(hashes[2])
   })
 
-  it("runs the same whether its history is kept or not", () => {
+  it("runs the same whether or not a trace is recorded", () => {
     const trace = new Trace()
     const options = { ...drawOptions(9), voters: 3 }
     expect(runSimulation(9, options, { trace }).hash).toBe(runSimulation(9, options, {}).hash)
@@ -72,7 +72,7 @@ describe("the kernel", () => {
 })
 
 describe("a node's clock", () => {
-  it("runs at its rate, fires what came due in a pause when it wakes, and nothing once stopped", () => {
+  it("runs at its rate, fires overdue timers after a pause, and fires nothing once stopped", () => {
     const kernel = new Kernel(1, calm())
     const clock = new NodeClock(kernel, 2, 100)
     const seen: Array<string> = []
@@ -136,21 +136,21 @@ describe("options", () => {
     }
   })
 
-  it("are overridden by text, and say what is wrong with it", () => {
+  it("are overridden by text, and report invalid overrides", () => {
     const base = drawOptions(3)
     const found = overrideOptions(base, ["voters=1", "observers=0", "lease=true", "bias=figure8", "lossChance=0.25"])
     expect(found).toMatchObject({
       options: { voters: 1, replicationFactor: 1, lease: true, bias: "figure8", lossChance: 0.25 }
     })
     expect(overrideOptions(base, ["vote=1"])).toEqual({ problem: 'there is no option "vote"' })
-    expect(overrideOptions(base, ["lease=yes"])).toEqual({ problem: '"yes" is no value for lease' })
-    expect(overrideOptions(base, ["voters=-1"])).toEqual({ problem: '"-1" is no value for voters' })
+    expect(overrideOptions(base, ["lease=yes"])).toEqual({ problem: '"yes" is not a valid value for lease' })
+    expect(overrideOptions(base, ["voters=-1"])).toEqual({ problem: '"-1" is not a valid value for voters' })
     expect(renderOptions(base)).toContain(`voters=${base.voters}`)
   })
 })
 
 describe("the trace", () => {
-  it("writes a column a node, time at the left, and only the last lines", () => {
+  it("writes one column per node, the time at the left, and only the last lines", () => {
     const trace = new Trace(3)
     trace.add(0, 1, "early")
     trace.add(1, -1, "world")

@@ -1,6 +1,6 @@
 /**
- * The world of one run: virtual time, chance, observers, history, coverage and the network. It runs events one at a time and
- * knows nothing of nodes, logs or clients; those are built around it by `Simulation.ts`.
+ * The core of one run: virtual time, randomness, observers, the trace, coverage and the network. It runs events one at
+ * a time and knows nothing of nodes, logs or clients, which `Simulation.ts` builds around it.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
@@ -16,10 +16,13 @@ import type { Trace } from "./Trace.ts"
 
 export type Observer = (observation: Observation, atMs: number) => void
 
-/** Why `run` came back: the time is over (or nothing is left to happen), the events are used up, or `afterEach` said so. */
+/**
+ * Why `run` returned: the end time was reached (or no event is left), the event limit was reached, or `afterEach`
+ * stopped it.
+ */
 export type RunEnd = "time" | "events" | "stopped"
 
-/** Observers may observe: a circle among them would never end. */
+/** Observers may make observations, so a cycle among them would never end. */
 const OBSERVE_DEPTH_MAX = 16
 const HASHES_MAX = 1_000
 
@@ -46,7 +49,7 @@ export class Kernel implements World {
     this.network = new SimNetwork(this, streamOf(seed, "network"), options)
   }
 
-  /** A generator of its own for one part of the world: what others draw does not shift it. */
+  /** Returns an independent generator for one part of the simulation, which other parts' draws do not shift. */
   stream(name: string): Prng {
     return streamOf(this.seed, name)
   }
@@ -59,7 +62,7 @@ export class Kernel implements World {
     return this.#events
   }
 
-  /** Of everything that happened so far: the same seed and options give the same one. */
+  /** A hash of everything that has happened so far. The same seed and options give the same hash. */
   get hash(): number {
     return this.#hash >>> 0
   }
@@ -80,7 +83,7 @@ export class Kernel implements World {
     return this.#heap.add(this.#nowMs + delayMs, label, action)
   }
 
-  /** At a moment rather than after a delay, whose rounding could swap two events that belong to one moment. */
+  /** Schedules an action at an absolute time. With a delay, rounding could swap two simultaneous events. */
   readonly at = (dueMs: number, label: string, action: () => void): Timer => {
     assert(dueMs >= this.#nowMs, "an event must not be due in the past")
     return this.#heap.add(dueMs, label, action)
@@ -111,10 +114,10 @@ export class Kernel implements World {
     this.coverage.count(state)
   }
 
-  /** What is no event of its own, like bytes, becomes a part of the hash. */
+  /** Mixes data that is not an event, such as bytes, into the hash. */
   readonly mix = (value: number): void => this.#mix(value)
 
-  /** Runs events until `untilMs`, then stands at that time. `afterEach` is called between events. */
+  /** Runs events until `untilMs`, and advances the clock to that time. `afterEach` is called between events. */
   run(untilMs: number, eventsMax: number, afterEach: () => "stop" | undefined): RunEnd {
     assert(untilMs >= this.#nowMs, "virtual time must not run backwards")
     const eventsEnd = this.#events + eventsMax
@@ -133,7 +136,10 @@ export class Kernel implements World {
     return "time"
   }
 
-  /** Labels and tags are few and constant; what is made up at run time is hashed each time. */
+  /**
+   * Caches the hashes of labels and tags, which are few and constant. Texts beyond the cache limit are hashed each
+   * time.
+   */
   #hashOf(text: string): number {
     let hash = this.#hashes.get(text)
     if (hash !== undefined) return hash

@@ -99,7 +99,10 @@ export class LaggingMove {
     return partition === undefined || partition.leader === -1 ? undefined : { image: image!, topic: topic!, partition }
   }
 
-  /** Ends when the counted replicas have changed. False: the set cannot change in this direction. */
+  /**
+   * Reassigns the partition and waits until the counted replicas have changed. Returns false if the set cannot change
+   * in this direction.
+   */
   *#move(number: number, by: 1 | -1): Generator<number, boolean> {
     const random = this.#random
     let found = this.#find(number)

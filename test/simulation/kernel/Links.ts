@@ -1,4 +1,4 @@
-/** Sets of directed links that partitions cut. */
+/** Sets of directed links for network partitions. */
 export type Links = ReadonlyArray<readonly [from: number, to: number]>
 
 /** All links from one group to the other and back. */
@@ -14,7 +14,10 @@ export const isolating = (node: number, nodes: ReadonlyArray<number>, direction:
       ...(direction === "out" ? [] : [[other, node] as const])
     ])
 
-/** What to cut so that every node sees its neighbours in `order` only: just a majority, and no two see the same one. */
+/**
+ * Returns the links to cut so that every node sees only its neighbors in `order`: a bare majority, different for each
+ * node.
+ */
 export const ring = (order: ReadonlyArray<number>): Links => {
   const reach = Math.ceil(Math.floor(order.length / 2) / 2)
   const links: Array<readonly [number, number]> = []

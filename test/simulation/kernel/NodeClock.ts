@@ -1,14 +1,14 @@
 /**
- * One process's monotonic clock, and the timers that it set by it. The clock runs a little fast or slow, and it goes on while
- * the process is paused (SIGSTOP), whose overdue timers then fire late, in order, when it wakes. A stopped clock fires nothing
- * ever again: one object a process lifetime.
+ * One process's monotonic clock and its timers. The clock runs slightly fast or slow. It keeps running while the
+ * process is paused (SIGSTOP), and overdue timers fire in order when it resumes. A stopped clock never fires again, so
+ * each process run has its own.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { Timer } from "../World.ts"
 import type { Kernel } from "./Kernel.ts"
 
 class NodeTimer implements Timer {
-  /** World time. */
+  /** In simulation time. */
   readonly dueMs: number
   readonly label: string
   readonly action: () => void
@@ -31,7 +31,9 @@ export class NodeClock {
   #paused = false
   #stopped = false
 
-  /** `rate`: this clock's milliseconds in one of the world; `offsetMs`: what it shows at first. */
+  /**
+   * `rate` is the milliseconds that this clock advances per simulated millisecond. `offsetMs` is its initial reading.
+   */
   constructor(world: Kernel, rate: number, offsetMs = 0) {
     assert(rate >= 0.5 && rate <= 2, "a clock must run about as fast as the world")
     this.#world = world
@@ -46,7 +48,7 @@ export class NodeClock {
     return this.#paused
   }
 
-  /** `delayMs` of this clock. */
+  /** Sets a timer. `delayMs` is measured on this clock. */
   readonly after = (delayMs: number, label: string, action: () => void): Timer => {
     assert(!Number.isNaN(delayMs), "a delay must be a number")
     const timer = new NodeTimer(this.#worldMs(this.nowMs() + Math.max(0, delayMs)), label, action)
@@ -64,7 +66,7 @@ export class NodeClock {
     this.#paused = true
   }
 
-  /** What came due meanwhile fires at once, each as an event of its own. */
+  /** Fires the overdue timers immediately, each as its own event. */
   resume(): void {
     this.#paused = false
     for (const timer of this.#overdue.splice(0)) {
@@ -82,8 +84,8 @@ export class NodeClock {
   }
 
   /**
-   * When this clock shows `ownMs` or more. Rounding must not make it a trifle less: a timer would fire before its time, be set
-   * again for a trifle that the world's time cannot take, and so on for ever.
+   * Returns the simulation time at which this clock reads at least `ownMs`. Rounding must not make it slightly less, or
+   * a timer would fire early, be set again for a delay too small to advance the simulation time, and loop forever.
    */
   #worldMs(ownMs: number): number {
     let worldMs = Math.max(this.#world.nowMs(), this.#startedMs + (ownMs - this.#offsetMs) / this.#rate)

@@ -1,21 +1,21 @@
 /**
- * Everything about a run that is not its seed's later chances: sizes, times, thresholds and the weight of every fault. Drawn
- * from the seed, plain and flat, so that it can be printed, overridden by `--set key=value` and shrunk one key at a time.
+ * The options of a run: sizes, times, thresholds and the weight of every fault. They are drawn from the seed, and are
+ * flat so that they can be printed, overridden with `--set key=value`, and shrunk one key at a time.
  *
- * Every key is drawn from a stream of its own: overriding one shifts no other. Durations are virtual milliseconds, chances
- * 0 … 1, weights relative.
+ * Every key has its own random stream, so overriding one does not shift the others. Durations are virtual milliseconds,
+ * chances range from 0 to 1, and weights are relative.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
 import { uniform, weighted } from "./Draw.ts"
 import { streamOf } from "./Streams.ts"
 
-/** Faults that answer what a node just did, since chance alone hardly ever hits the bad moment. */
+/** Faults that react to what a node just did, because chance alone rarely hits the critical moment. */
 export const BIASES = [
   "none",
   /** Crash a node right after it became the leader of the metadata or of a partition. */
   "killNewLeader",
-  /** The same, and start it again at once: before anybody has noticed (rule 19). */
+  /** The same, and restart it immediately, before any node has noticed (rule 19). */
   "restartNewLeader",
   /** Cut a new leader off from all, or from all but one, or in one direction only. */
   "isolateLeader",
@@ -39,7 +39,10 @@ export type Bias = (typeof BIASES)[number]
 export interface Options {
   // the cluster
   readonly voters: number
-  /** Nodes beside the voters: learners of the metadata log that hold partitions like any other. */
+  /**
+   * The number of nodes that are not voters. They are learners of the metadata log, and host partitions like any other
+   * node.
+   */
   readonly observers: number
   readonly topics: number
   readonly partitions: number
@@ -52,7 +55,7 @@ export interface Options {
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
   readonly lease: boolean
-  /** One voter begins the cluster and the others join it; otherwise all are given the same configuration. */
+  /** Whether one voter bootstraps the cluster and the others join it. Otherwise all get the same configuration. */
   readonly bootstrapByOne: boolean
   readonly appendBytesMax: number
   readonly raftInflightBytesMax: number
@@ -72,7 +75,7 @@ export interface Options {
   readonly caughtUpOffsets: number
   readonly highWatermarkDelayMs: number
   readonly highWatermarkNoteOffsets: number
-  /** Batches at the end of a log that are sent as a tail; what is older goes as bulk. */
+  /** The number of batches at the end of a log that are sent as a tail. Older batches are sent in bulk. */
   readonly tailBatches: number
   // clients
   readonly producers: number
@@ -90,7 +93,7 @@ export interface Options {
   readonly acksNoneWeight: number
   readonly fetchEveryMs: number
   readonly metadataEveryMs: number
-  /** Mean time between administrative acts; 0: never. */
+  /** The mean time between admin operations of each kind, or 0 for never. */
   readonly topicChangeEveryMs: number
   readonly reassignEveryMs: number
   readonly membershipEveryMs: number
@@ -98,9 +101,9 @@ export interface Options {
   readonly handOverEveryMs: number
   readonly deleteRecordsEveryMs: number
   readonly minInSyncChangeEveryMs: number
-  /** Of one consumer group; the server's own layers only. */
+  /** The members of the one consumer group. Server simulator only. */
   readonly groupMembers: number
-  /** Clients that write in transactions; the server's own layers only. */
+  /** The number of transactional producers. Server simulator only. */
   readonly tellers: number
   // the network
   readonly delayMs: number
@@ -109,9 +112,9 @@ export interface Options {
   readonly tailMs: number
   readonly lossChance: number
   readonly duplicateChance: number
-  /** Chance that a message may overtake those before it; 0: FIFO a link and lane. */
+  /** The chance that a message may overtake earlier ones. With 0, each link and lane is FIFO. */
   readonly reorderChance: number
-  /** What is sent into a cut is kept and comes when the cut ends, as TCP does it. */
+  /** Whether messages sent over a cut link are delivered when it heals, as with TCP. */
   readonly holdCut: boolean
   /** Messages to a process that died may reach its successor. */
   readonly staleDelivery: boolean
@@ -126,7 +129,7 @@ export interface Options {
   readonly bias: Bias
   /** Chance that the bias acts when it could. */
   readonly biasChance: number
-  /** What the metadata log's nodes do is not answered: it stays up to elect the partitions' next leaders. */
+  /** Whether the bias ignores the metadata log, which then stays available to elect the partitions' next leaders. */
   readonly biasPartitionsOnly: boolean
   /** Mean time between two faults of a kind of weight 1; 0: none. */
   readonly faultEveryMs: number
@@ -144,7 +147,7 @@ export interface Options {
   readonly slowLinkWeight: number
   readonly resetWeight: number
   readonly slowDiskWeight: number
-  /** From here on the server's own layers only. */
+  /** The faults from here on exist only in the server simulator. */
   readonly fullDiskWeight: number
   readonly brokenDiskWeight: number
   readonly clientLinkWeight: number
@@ -154,21 +157,21 @@ export interface Options {
   readonly stallsDisk: boolean
   /** Disks replaced in one run; `Faults` keeps it within what the quorums survive. */
   readonly wipesMax: number
-  /** An operator polls `cluster status`, and stops a node when it is healthy. Only on the server's layers. */
+  /** An operator polls `cluster status`, and stops a node when it is healthy. Server simulator only. */
   readonly pollsStatus: boolean
-  /** A disk is lost while a partition is on its way to other replicas. */
+  /** A disk is lost during a reassignment. */
   readonly wipesInMove: boolean
   /** A replica lags while its set shrinks or grows, and then a disk of the new set is lost (`LaggingMove`). */
   readonly lagsInMove: boolean
-  /** An operator removes a node, and later takes it in again with an empty disk. */
+  /** An operator removes a node, and later adds it again with an empty disk. */
   readonly removesNode: boolean
-  /** That node has died for good before; otherwise it is drained while it lives. */
+  /** Whether that node has failed permanently before its removal. Otherwise it is drained while running. */
   readonly removesDead: boolean
-  /** Mean time between flipped bits and deleted segment files; 0: none. The server's own layers only. */
+  /** The mean time between flipped bits or deleted segment files, or 0 for none. Server simulator only. */
   readonly damageEveryMs: number
-  /** A node is restored from a snapshot of its running volume. The server's own layers only. */
+  /** A node is restored from a snapshot of its running volume. Server simulator only. */
   readonly restoresSnapshot: boolean
-  // how long
+  // duration
   readonly safetyMs: number
   readonly livenessMs: number
   readonly eventsMax: number
@@ -176,7 +179,7 @@ export interface Options {
 
 export type OptionKey = keyof Options
 
-/** How a seed mixes faults. Some seeds have none, so that what breaks without any is seen as that. */
+/** The ways a seed mixes faults. Some seeds have none, which exposes bugs that need no fault. */
 const MIXES = ["calm", "crashes", "partitions", "storage", "everything", "bias", "biasAndFaults"] as const
 
 interface Sources {
@@ -185,7 +188,7 @@ interface Sources {
   readonly real: (key: string, low: number, high: number) => number
   readonly pick: <A>(key: string, items: ReadonlyArray<A>) => A
   readonly chance: (key: string, probability: number) => boolean
-  /** `value` with this probability, otherwise 0. */
+  /** Returns a value between `low` and `high` with this probability, and otherwise 0. */
   readonly some: (key: string, probability: number, low: number, high: number) => number
 }
 
@@ -391,7 +394,7 @@ const drawFaults = (from: Sources) => {
   }
 }
 
-/** Applies `key=value` texts in order. An unknown key or a value of another kind is a sentence, not a guess. */
+/** Applies `key=value` overrides in order. Returns a problem for an unknown key or a value of the wrong type. */
 export const overrideOptions = (
   options: Options,
   sets: ReadonlyArray<string>
@@ -403,7 +406,7 @@ export const overrideOptions = (
     const value = text.slice(at + 1).trim()
     if (at < 0 || !Object.hasOwn(options, key)) return { problem: `there is no option "${at < 0 ? text : key}"` }
     const parsed = parseAs(key, options[key as OptionKey], value)
-    if (parsed === undefined) return { problem: `"${value}" is no value for ${key}` }
+    if (parsed === undefined) return { problem: `"${value}" is not a valid value for ${key}` }
     changed[key] = parsed
   }
   // Each value was parsed as the type of the option that it replaces.
@@ -418,7 +421,7 @@ const parseAs = (key: string, like: number | boolean | string, text: string): nu
   return Number.isFinite(number) && number >= 0 ? number : undefined
 }
 
-/** Keeps what depends on other keys in its bounds after an override. */
+/** Clamps the options that depend on other options, after an override. */
 const boundOptions = (options: Options): Options => {
   assert(options.voters >= 1, "a cluster needs a voter")
   const nodes = options.voters + options.observers
@@ -426,11 +429,11 @@ const boundOptions = (options: Options): Options => {
   return { ...options, replicationFactor, minInSync: Math.max(1, Math.min(options.minInSync, replicationFactor)) }
 }
 
-/** What differs between two, as `key=value`, in the order of keys. */
+/** Returns the options that differ, as `key=value`, in key order. */
 export const differences = (from: Options, to: Options): ReadonlyArray<string> =>
   (Object.keys(from) as Array<OptionKey>).filter((key) => from[key] !== to[key]).map((key) => `${key}=${to[key]}`)
 
-/** Three columns. */
+/** Renders the options in three columns. */
 export const renderOptions = (options: Options): string => {
   const cells = Object.entries(options).map(([key, value]) => `${key}=${value}`.padEnd(36))
   const rows = Math.ceil(cells.length / 3)

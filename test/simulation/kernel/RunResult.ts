@@ -1,10 +1,13 @@
-/** What one simulated run came to, and the shape of the function that runs one. Plain data: it travels between processes. */
+/**
+ * The result of one simulated run, and the type of the function that runs one. The result is plain data, because it is
+ * sent between processes.
+ */
 import type { CoverageCounts } from "./Coverage.ts"
 import type { Options } from "./Options.ts"
 import type { Trace } from "./Trace.ts"
 
 export interface Violation {
-  /** Names the rule: what shrinking keeps and a mutation's table shows. Without numbers of the run in it. */
+  /** The name of the rule, which shrinking preserves and mutation results show. It contains no run-specific numbers. */
   readonly rule: string
   readonly message: string
   readonly atMs: number
@@ -17,7 +20,7 @@ export interface RunResult {
   readonly events: number
   readonly virtualMs: number
   readonly coverage: CoverageCounts
-  /** Of everything that happened: equal for equal seeds and options. */
+  /** A hash of everything that happened, equal for equal seeds and options. */
   readonly hash: number
 }
 

@@ -27,14 +27,14 @@ const make = (seed = 5, ...sets: ReadonlyArray<string>) => {
 }
 
 describe("a simulated disk", () => {
-  it("takes what one moment writes as one flight, has two flights at most, and gathers the rest for the next", () => {
+  it("syncs simultaneous writes together, runs at most two syncs, and batches the rest for the next", () => {
     const { disk, durable, run } = make()
     disk.append(record(1))
     disk.append(record(2))
     run(0.25)
     disk.append(record(3))
     run(0.25)
-    // Two flights are under way.
+    // Two syncs are in progress.
     disk.append(record(4))
     expect(disk.append(record(5))).toBe(5)
     expect([disk.durableCount, durable]).toEqual([0, []])
@@ -56,7 +56,7 @@ describe("a simulated disk", () => {
     expect(counts.at(-1)).toBe(100)
   })
 
-  it("keeps what is durable and a prefix of the rest at a crash, and tells nobody any more", () => {
+  it("keeps the durable records and a prefix of the rest at a crash, and drops its listener", () => {
     const kept = new Set<number>()
     for (let seed = 0; seed < 100; seed++) {
       const { disk, durable, attach, run } = make(seed)
@@ -90,7 +90,7 @@ describe("a simulated disk", () => {
     expect([...lengths].sort()).toEqual([0, 1, 2, 3])
   })
 
-  it("hurries what is under way when it gets healthy again, and keeps its order", () => {
+  it("speeds up syncs in progress when it becomes healthy, and keeps their order", () => {
     const { disk, durable, run } = make()
     disk.slowDown(100)
     disk.append(record(1))

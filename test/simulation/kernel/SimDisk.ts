@@ -1,9 +1,9 @@
 /**
  * One node's disk: an ordered list of records, of which a prefix is durable.
  *
- * Flights clock themselves, as the broker's committer does: while at most two syncs are under way, what is appended waits for
- * the next one. Each sync has a latency of its own, and completions keep their order. A crash keeps what is durable and any
- * prefix of the rest, which may end inside a record of many entries or batches: such a record is torn, not lost whole.
+ * Syncs are group commits, as in the broker's committer: at most two are in progress, and further appends wait for the
+ * next one. Each sync has its own latency, and they complete in order. A crash keeps the durable records and any prefix
+ * of the rest. The prefix may end inside a record of several entries or batches, which is then torn.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
@@ -24,7 +24,7 @@ export interface DiskTimes {
 }
 
 interface Flight {
-  /** Records that are durable when it lands. */
+  /** The number of records that are durable when this sync completes. */
   end: number
   readonly startedMs: number
   landsMs: number
@@ -41,7 +41,7 @@ export class SimDisk implements Disk {
   #durableCount = 0
   #onDurable: ((count: number) => void) | undefined
   #watch: ((record: DiskRecord) => void) | undefined
-  /** A crash voids what was in the air. */
+  /** Incremented by a crash, which cancels the syncs in progress. */
   #generation = 0
   #slowness = 1
 
@@ -60,7 +60,7 @@ export class SimDisk implements Disk {
     return this.#durableCount
   }
 
-  /** From now on a sync takes `times` as long, those under way included; 1 is healthy. */
+  /** Makes syncs take `times` as long, including those in progress. 1 is healthy. */
   slowDown(times: number): void {
     assert(times >= 1, "a disk is never faster than healthy")
     const change = times / this.#slowness
@@ -68,7 +68,7 @@ export class SimDisk implements Disk {
     this.#reland((leftMs) => leftMs * change)
   }
 
-  /** Healthy, and without long syncs from now on. */
+  /** Makes the disk healthy and disables long syncs. */
   calm(): void {
     const fsyncMs = Math.min(this.#times.fsyncMs, CALM_MS)
     const fsyncJitterMs = Math.min(this.#times.fsyncJitterMs, CALM_MS)
@@ -96,7 +96,7 @@ export class SimDisk implements Disk {
 
   crash(): void {
     const lost = this.#records.length - this.#durableCount
-    // Both ends are as likely as all that lies between them: nothing lost and everything lost are the famous cases.
+    // Favor the two extremes, because losing nothing and losing everything are the classic cases.
     const kept = this.#random.chance(0.3) ? 0 : this.#random.chance(0.3) ? lost : this.#random.below(lost + 1)
     const next = this.#records[this.#durableCount + kept]
     this.#records.length = this.#durableCount + kept
@@ -129,7 +129,7 @@ export class SimDisk implements Disk {
     const now = this.#world.nowMs()
     const last = this.#flights.at(-1)
     if (last !== undefined && last.startedMs === now) {
-      // What one turn of a node writes goes into one block.
+      // Everything that a node writes in one event goes into one block.
       last.end = this.#records.length
       return
     }
@@ -147,7 +147,7 @@ export class SimDisk implements Disk {
     })
   }
 
-  /** `left` keeps the order of what it is given. */
+  /** Reschedules the syncs in progress. `left` must be monotonic, to keep their order. */
   #reland(left: (leftMs: number) => number): void {
     const now = this.#world.nowMs()
     for (const flight of this.#flights) {
@@ -158,8 +158,11 @@ export class SimDisk implements Disk {
   }
 
   #land(flight: Flight): void {
-    assert(this.#flights[0] === flight, "flights must land in the order of their start")
-    assert(flight.end > this.#durableCount && flight.end <= this.#records.length, "a flight must carry something")
+    assert(this.#flights[0] === flight, "syncs must complete in the order in which they started")
+    assert(
+      flight.end > this.#durableCount && flight.end <= this.#records.length,
+      "a sync must cover at least one record"
+    )
     this.#flights.shift()
     this.#durableCount = flight.end
     const carried = this.#flights.at(-1)?.end ?? flight.end
@@ -175,7 +178,9 @@ export class SimDisk implements Disk {
   }
 }
 
-/** A proper, non-empty part of a record of many; undefined where there is none, or by chance. */
+/**
+ * Returns a proper, non-empty prefix of a record with several items. Returns undefined if there is none, or at random.
+ */
 function tear(record: DiskRecord, random: Prng): DiskRecord | undefined {
   if (random.chance(0.5)) return undefined
   if (record._tag === "Entries" && record.entries.length > 1) {

@@ -54,7 +54,7 @@ describe("a link", () => {
     expect(kernel.coverage.of("network.overtaken")).toBeGreaterThan(0)
   })
 
-  it("loses about as many as it is told to", () => {
+  it("loses about as many as configured", () => {
     const { send, run, received } = world("lossChance=0.5")
     for (const i of numbers) send(1, 2, i)
     run()
@@ -64,7 +64,7 @@ describe("a link", () => {
     expect(isSorted(got)).toBe(true)
   })
 
-  it("doubles about as many as it is told to", () => {
+  it("duplicates about as many as configured", () => {
     const { send, run, received } = world("duplicateChance=0.5")
     for (const i of numbers) send(1, 2, i)
     run()
@@ -74,7 +74,7 @@ describe("a link", () => {
     expect(got.length).toBeLessThan(340)
   })
 
-  it("is cut one way, as often as it was cut, and loses what was under way", () => {
+  it("is cut in one direction, counts its cuts, and loses messages in flight", () => {
     const { network, send, run, received } = world()
     send(1, 2, 1)
     network.cut(1, 2)
@@ -92,7 +92,7 @@ describe("a link", () => {
     expect(() => network.mend(1, 2)).toThrow("mended")
   })
 
-  it("keeps what was sent into a cut, when told to, until the cut ends", () => {
+  it("can hold messages sent over a cut link until it heals", () => {
     const { network, send, run, received } = world("holdCut=true")
     network.cut(1, 2)
     send(1, 2, 1)
@@ -104,7 +104,7 @@ describe("a link", () => {
     expect(received()).toEqual([1, 2])
   })
 
-  it("loses everything in flight at a reset, and tells both ends", () => {
+  it("loses everything in flight at a reset, and notifies both ends", () => {
     const { network, send, run, received, disconnects } = world()
     send(1, 2, 1)
     send(2, 1, 2)
@@ -134,7 +134,7 @@ describe("a link", () => {
 })
 
 describe("calm", () => {
-  it("gives up a connection that is stuck, so that what is sent afterwards comes at once", () => {
+  it("resets a stuck connection, so that later messages arrive immediately", () => {
     const { network, send, run, received, disconnects } = world("jitterMs=0")
     network.slowDown(1, 2, 10_000)
     send(1, 2, 1)
@@ -168,7 +168,7 @@ describe("a node on the network", () => {
     expect(received()).toEqual([1])
   })
 
-  it("is not seen to die behind a cut", () => {
+  it("crashes unnoticed behind a cut link", () => {
     const { network, run, disconnects } = world()
     network.cut(2, 1)
     network.detach(2)
@@ -176,7 +176,7 @@ describe("a node on the network", () => {
     expect(disconnects).toEqual(["3 from 2"])
   })
 
-  it("finds what came during a pause when it wakes, in order", () => {
+  it("receives the messages that arrived during a pause when it resumes, in order", () => {
     const { network, send, run, received } = world()
     network.pause(2)
     for (const i of [1, 2, 3]) send(1, 2, i)
@@ -188,7 +188,7 @@ describe("a node on the network", () => {
   })
 })
 
-describe("what is cut", () => {
+describe("network partitions", () => {
   it("splits groups both ways, isolates one way, and leaves a ring in which each sees a majority of its own", () => {
     expect(between([1], [2, 3])).toEqual([
       [1, 2],

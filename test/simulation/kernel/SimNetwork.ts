@@ -1,9 +1,10 @@
 /**
- * The network between nodes (and to clients): one directed link a pair, four lanes on it.
+ * The network between nodes and clients: one directed link per pair, with four lanes each.
  *
- * A message is lost, doubled, delayed or overtaken as the options say; a link may be cut (counted, so that faults overlap),
- * slow, or reset, which loses all that is in flight and tells both ends. What comes to a node that is down is dropped, to a
- * paused one it waits. Nothing is copied: a message must not be changed after it was sent.
+ * Messages are lost, duplicated, delayed or reordered as the options say. A link may be cut (cuts are counted, so that
+ * faults can overlap), slowed down, or reset, which loses everything in flight and notifies both ends. Messages to a
+ * node that is down are dropped, and messages to a paused node wait. Nothing is copied, so a message must not be
+ * changed after it is sent.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
@@ -12,7 +13,7 @@ import { exponential } from "./Draw.ts"
 import type { Kernel } from "./Kernel.ts"
 import type { Options } from "./Options.ts"
 
-/** What of a run's options the network obeys. */
+/** The options that affect the network. */
 export type NetworkChances = Pick<
   Options,
   | "delayMs"
@@ -30,7 +31,7 @@ interface Parcel {
   readonly lane: Lane
   readonly message: unknown
   readonly bytes: number
-  /** Of the receiver when it was sent: 0 before its first start. */
+  /** The receiver's incarnation when the message was sent, or 0 before its first start. */
   readonly receiver: number
 }
 
@@ -39,7 +40,7 @@ class Link {
   readonly to: number
   cuts = 0
   slowness = 1
-  /** A reset voids what is in flight. */
+  /** Incremented by a reset, which discards the messages in flight. */
   generation = 0
   inFlight = 0
   inFlightBytes = 0
@@ -56,7 +57,7 @@ class Link {
 interface Station {
   endpoint: Endpoint | undefined
   paused: boolean
-  /** Attachments so far. */
+  /** The number of times the node has attached. */
   lives: number
   readonly waiting: Array<() => void>
 }
@@ -65,13 +66,13 @@ const LANES: ReadonlyArray<Lane> = ["raft", "replica", "control", "client"]
 
 /** Node and client numbers are below this. */
 const ADDRESS_END = 4_096
-/** Beyond them, messages are dropped as by a full socket. */
+/** Beyond these limits, messages are dropped as by a full socket. */
 const HELD_MAX = 32
 const WAITING_MAX = 10_000
 const IN_FLIGHT_MAX = 20_000
-/** Delays of a calm network: well within every timeout, so that what does not come to rest has no excuse. */
+/** The delays of a calm network, well within every timeout, so that they cannot excuse a failure to converge. */
 const CALM_MS = 1
-/** How soon a peer notices that a process died: its system closes the connections. */
+/** The time until a peer notices that a process has died, because its operating system closes the connections. */
 const DISCONNECT_MS = 1
 
 export class SimNetwork implements Network {
@@ -83,7 +84,7 @@ export class SimNetwork implements Network {
   #inFlight = 0
   #inFlightBytes = 0
   #inFlightBytesMax = 0
-  /** How a delivered message reads in the history. */
+  /** Formats a delivered message for the trace. */
   describe: (message: unknown) => string = (message) =>
     String((message as { readonly _tag?: string })._tag ?? "message")
 
@@ -97,7 +98,7 @@ export class SimNetwork implements Network {
     return this.#inFlightBytes
   }
 
-  /** The most there ever was. */
+  /** The peak of `inFlightBytes`. */
   get inFlightBytesMax(): number {
     return this.#inFlightBytesMax
   }
@@ -131,7 +132,7 @@ export class SimNetwork implements Network {
     this.#station(node).paused = true
   }
 
-  /** What waited is delivered in order, each message as an event of its own. */
+  /** Delivers the waiting messages in order, each as its own event. */
   resume(node: number): void {
     const station = this.#station(node)
     station.paused = false
@@ -170,7 +171,7 @@ export class SimNetwork implements Network {
     this.#link(from, to).slowness = times
   }
 
-  /** Everything in flight between two nodes is lost, and both are told. */
+  /** Drops everything in flight between two nodes, and notifies both. */
   reset(a: number, b: number): void {
     for (const link of [this.#link(a, b), this.#link(b, a)]) {
       link.generation++
@@ -184,7 +185,7 @@ export class SimNetwork implements Network {
     this.#tellDisconnected(b, a)
   }
 
-  /** All links whole and quick, and nothing is lost, doubled or overtaken from now on. */
+  /** Heals all links and makes them fast. From now on no message is lost, duplicated or reordered. */
   calm(): void {
     const delayMs = Math.min(this.#chances.delayMs, CALM_MS)
     const jitterMs = Math.min(this.#chances.jitterMs, CALM_MS)
@@ -194,7 +195,7 @@ export class SimNetwork implements Network {
     for (const link of [...this.#links.values()]) {
       link.cuts = 0
       link.slowness = 1
-      // Behind what a slow or stuck link still holds everything would wait: such a connection is given up.
+      // New messages would wait behind those on a slow or stuck link, so reset such a connection.
       if (LANES.some((lane) => link.arrivals[lane] > soonMs)) this.reset(link.from, link.to)
       this.#release(link)
     }
@@ -223,7 +224,7 @@ export class SimNetwork implements Network {
     if (this.#random.chance(chances.reorderChance)) {
       if (arrival < link.arrivals[lane]) this.#world.cover("network.overtaken")
     } else {
-      // At the same moment as the one before it, and behind it: the heap keeps the order of equals.
+      // Arrive no earlier than the previous message. The heap keeps simultaneous events in order.
       arrival = Math.max(arrival, link.arrivals[lane])
       link.arrivals[lane] = arrival
     }

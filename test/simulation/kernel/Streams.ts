@@ -1,6 +1,6 @@
 /**
- * Independent random streams of one seed, each by its name. A stream does not depend on which others exist or on how much they
- * were used: a run with one fault fewer draws the same network, disks and clients, which is what shrinking lives on.
+ * Independent, named random streams of one seed. A stream does not depend on which other streams exist or how much they
+ * were used. So a run with one fault fewer draws the same network, disks and clients, which shrinking depends on.
  */
 import { Prng } from "../../../packages/core/src/base/Prng.ts"
 

@@ -1,7 +1,8 @@
 /**
- * The smallest world that the kernel can be tried with: one fixed leader copies numbers to followers and acknowledges what a
- * majority has on disk. No elections, so nothing but crashes and the network can go wrong; after healing every acknowledged
- * number must lie on a majority of disks. It shows that the kernel, the hunt and the mutations work, and nothing else.
+ * The smallest simulation that exercises the kernel: one fixed leader copies numbers to followers and acknowledges
+ * those that a majority has on disk. There are no elections, so only crashes and the network can go wrong. After
+ * healing, every acknowledged number must be on a majority of the disks. It only tests the kernel, the fuzz runner and
+ * the mutation harness.
  */
 import type { DiskRecord, Endpoint, Lane } from "../World.ts"
 import { type FaultPort, Faults } from "./Faults.ts"
@@ -124,7 +125,7 @@ const portOf = (kernel: Kernel, nodes: ReadonlyArray<TinyNode>): FaultPort => ({
   mayWipe: () => false
 })
 
-/** Every acknowledged value lies on a majority. */
+/** Returns an acknowledged value that is not on a majority, if any. */
 const lostValue = (nodes: ReadonlyArray<TinyNode>, acknowledged: ReadonlySet<number>): number | undefined => {
   const held = nodes.map((one) => new Set(valuesOf(one.disk.records.slice(0, one.disk.durableCount))))
   return [...acknowledged].find((value) => held.filter((one) => one.has(value)).length <= nodes.length / 2)

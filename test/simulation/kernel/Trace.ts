@@ -1,6 +1,6 @@
 /**
- * The readable history of a run: time at the left, a column a node, one thing that happened a line. A line's text begins in
- * its node's column and may run on to the right, since nothing else stands there. Kept as the last `linesMax` lines.
+ * The readable trace of a run: the time at the left, one column per node, and one event per line. A line's text starts
+ * in its node's column and may extend to the right. Only the last `linesMax` lines are kept.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 
@@ -23,10 +23,10 @@ export class Trace {
     this.#linesMax = linesMax
   }
 
-  /** `node` -1: the world or a client, at the far left. */
+  /** Adds a line. `node` is -1 for the simulator or a client, in the leftmost column. */
   add(atMs: number, node: number, text: string): void {
     this.#lines.push({ atMs, node, text })
-    // Dropped in halves: moving the whole array for each line would cost more than the run.
+    // Drop half at a time, because shifting the array for each line would cost more than the run.
     if (this.#lines.length < this.#linesMax * 2) return
     this.#dropped += this.#lines.length - this.#linesMax
     this.#lines = this.#lines.slice(-this.#linesMax)
@@ -53,7 +53,7 @@ export class Trace {
 function rowOf(line: Line, nodes: ReadonlyArray<number>): string {
   const column = line.node < 0 ? 0 : nodes.indexOf(line.node) + 1
   const before = "│".padEnd(COLUMN_WIDTH).repeat(column)
-  // Columns at the right are drawn as far as the text leaves room for them.
+  // Draw the remaining column lines where the text leaves space.
   const width = COLUMN_WIDTH * (nodes.length + 1)
   const text = (before + line.text).padEnd(width)
   let row = text.slice(0, Math.max(before.length + line.text.length, 0))

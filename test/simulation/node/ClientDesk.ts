@@ -1,4 +1,4 @@
-/** Where a simulated node answers clients: requests of `workload/ClientPort` to the drivers and back. */
+/** Handles client requests (`workload/ClientPort`) on a simulated node by passing them to its drivers. */
 import { type ErrorCode, errorName } from "../../../packages/core/src/model/ErrorCode.ts"
 import type { ClientAnswer, ClientRequest, ErrorName } from "../workload/ClientPort.ts"
 import type { Process } from "./Process.ts"
@@ -13,7 +13,7 @@ export const answerClient = (
   const { metadata, replicas, control, raft } = process
   switch (request._tag) {
     case "Produce": {
-      // Rule 25: acks 0 and 1 as well.
+      // Rule 25 also applies to acks=0 and acks=1.
       if (control.lostController) {
         process.host.cover("produce refused without controller")
         return answer({ _tag: "Produce", error: "NOT_LEADER_OR_FOLLOWER", baseOffset: -1, epoch: -1 })

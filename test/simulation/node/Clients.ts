@@ -1,4 +1,4 @@
-/** The way between virtual clients and simulated nodes: requests and answers that take their time, or get lost. */
+/** The transport between virtual clients and simulated nodes, which delays or loses requests and responses. */
 import type { Kernel } from "../kernel/Kernel.ts"
 import type { Options } from "../kernel/Options.ts"
 import type { ClientAnswer, ClientPort, ClientRequest } from "../workload/ClientPort.ts"

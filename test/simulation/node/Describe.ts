@@ -1,4 +1,4 @@
-/** How messages read in the history: their tag and what decides. One short line each. */
+/** Formats messages for the trace as one short line each: the tag and the relevant fields. */
 import { errorName } from "../../../packages/core/src/model/ErrorCode.ts"
 import type { ControlMessage } from "../../../packages/core/src/peer/PeerMessage.ts"
 import type { Message } from "../../../packages/core/src/raft/Message.ts"

@@ -1,9 +1,8 @@
 /**
- * What the records on a simulated disk add up to: the state that a recovery would find. Records are applied once each, in
- * order, when they become durable, so that a checker can ask at any moment what would survive a crash, and a restart needs no
- * second reading of the log.
+ * The state that recovery would find on a simulated disk. Each record is applied once, in order, when it becomes
+ * durable. So a checker can ask at any time what would survive a crash, and a restart need not read the log again.
  *
- * A real broker finds the same by reading its write-ahead log and files; the rules here are those of its recovery.
+ * A real broker derives the same state from its write-ahead log and files, by the same rules.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import { partitionKey } from "../../../packages/core/src/node/Hosting.ts"
@@ -24,9 +23,12 @@ export class DurablePartition {
   logEndOffset = 0
   highWatermark = 0
   promised = 0
-  /** What producers had done before the first batch that is here. */
+  /** The producer state before the first stored batch. */
   baseState: Uint8Array | undefined
-  /** The metadata offset at which this log began, or was dropped: older entries, replayed after a restart, do not touch it. */
+  /**
+   * The metadata offset at which this log was created or dropped. Older entries, replayed after a restart, do not
+   * affect it.
+   */
   since = 0
 
   get position(): Point {
@@ -50,7 +52,8 @@ export class DurablePartition {
         this.baseState = write.state ?? this.log().startState()
         this.batches = []
         this.logStartOffset = this.logEndOffset = write.to.offset
-        // At the log start of the leader, which is committed; below what was committed here only after an unclean election.
+        // This is the leader's log start, which is committed. It is below the local high watermark only after an
+        // unclean election.
         this.highWatermark = write.to.offset
         return
       case "HighWatermark":
@@ -64,16 +67,16 @@ export class DurablePartition {
   }
 
   #marker(marker: Marker): void {
-    assert(marker.epoch > this.markers.at(-1)!.epoch, "markers rise on disk")
-    assert(marker.offset === this.logEndOffset, "a marker is written at the log end")
+    assert(marker.epoch > this.markers.at(-1)!.epoch, "epochs must increase on disk")
+    assert(marker.offset === this.logEndOffset, "an epoch start record must be written at the log end")
     this.markers.push(marker)
     this.promised = Math.max(this.promised, marker.epoch)
   }
 
   #append(batches: ReadonlyArray<Batch<SimBatch>>): void {
     for (const { baseOffset, endOffset, epoch, data } of batches) {
-      assert(baseOffset === this.logEndOffset, "batches are dense on disk")
-      assert(epoch === this.markers.at(-1)!.epoch, "a batch follows the marker of its epoch")
+      assert(baseOffset === this.logEndOffset, "batches must be contiguous on disk")
+      assert(epoch === this.markers.at(-1)!.epoch, "a batch must follow the start record of its epoch")
       this.batches.push({ baseOffset, endOffset, epoch, batch: data })
       this.logEndOffset = endOffset
     }
@@ -92,7 +95,7 @@ export class DurablePartition {
     while (this.markers.length > 1 && this.markers.at(-1)!.epoch > to.epoch) this.markers.pop()
     while (this.batches.length > 0 && this.batches.at(-1)!.baseOffset >= to.offset) this.batches.pop()
     this.logEndOffset = to.offset
-    // Only an unclean election cuts so deep; the new high watermark is noted with it.
+    // Only an unclean election truncates below the high watermark, which is lowered with it.
     this.highWatermark = Math.min(this.highWatermark, to.offset)
   }
 
@@ -111,7 +114,7 @@ export class DurablePartition {
     this.logStartOffset = this.logEndOffset = this.highWatermark = 0
   }
 
-  /** A log as a process begins with it. */
+  /** Returns the log that a starting process finds. */
   log(): PartitionLog {
     return new PartitionLog(this.logStartOffset, this.logEndOffset, this.batches, this.baseState)
   }
@@ -134,7 +137,7 @@ export class DurablePartition {
       markers: [...this.markers],
       logStartOffset: this.logStartOffset,
       logEndOffset: this.logEndOffset,
-      // Notes come now and then: what was let go of was committed.
+      // The high watermark is written only occasionally, but deleted records were committed.
       highWatermark: Math.max(Math.min(this.highWatermark, this.logEndOffset), this.logStartOffset),
       promised: Math.max(this.promised, this.markers.at(-1)!.epoch)
     }
@@ -146,15 +149,15 @@ export class DurableState {
   snapshot: Snapshot | undefined
   entries: Array<Entry> = []
   readonly partitions = new Map<string, DurablePartition>()
-  /** Records of the disk that are in here. */
+  /** The number of disk records applied. */
   count = 0
 
-  /** Takes in the records up to `end`. */
+  /** Applies the records up to `end`. */
   catchUp(records: ReadonlyArray<DiskRecord>, end: number): void {
     while (this.count < end) this.#apply(records[this.count++]!)
   }
 
-  /** For a process that starts: what it found then, whatever becomes durable later. */
+  /** Returns a copy for a starting process, which later writes do not affect. */
   clone(): DurableState {
     const copy = new DurableState()
     copy.hardState = this.hardState
@@ -178,7 +181,7 @@ export class DurableState {
   #apply(record: DiskRecord): void {
     switch (record._tag) {
       case "HardState":
-        assert(record.hardState.term >= this.hardState.term, "the term never falls on disk")
+        assert(record.hardState.term >= this.hardState.term, "the term must never decrease on disk")
         this.hardState = record.hardState
         return
       case "Entries":

@@ -1,4 +1,7 @@
-/** What the drivers of one process share: its identity, its clock, its disk, and ways to the world. One object a process lifetime. */
+/**
+ * The environment that the drivers of one process share: its identity, clock and disk, and its access to the
+ * simulation. There is one object per process run.
+ */
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
 import type { Observation } from "../Observation.ts"
 import type { Disk, DiskRecord, Lane } from "../World.ts"
@@ -11,7 +14,7 @@ export interface NodeSettings {
   readonly promiseWaitMs: number
   readonly snapshotAfterBytes: number
   readonly produceTimeoutMs: number
-  /** Batches at the end of a log that a leader sends as a tail; what is older goes as bulk. */
+  /** The number of batches at the end of a log that a leader sends as a tail. Older batches are sent in bulk. */
   readonly tailBatches: number
 }
 
@@ -19,7 +22,10 @@ export interface Host {
   readonly node: number
   readonly directoryId: string
   readonly incarnation: number
-  /** Ids of this process begin here: an answer to a process before it must not be taken for one to this. */
+  /**
+   * The first request id of this process, so that a response to an earlier process is not mistaken for a response to
+   * this one.
+   */
   readonly firstId: number
   readonly settings: NodeSettings
   readonly random: Prng
@@ -29,7 +35,7 @@ export interface Host {
   readonly observe: (observation: Observation) => void
   readonly trace: (text: () => string) => void
   readonly cover: (state: string) => void
-  /** Appends to the write-ahead log and calls `durable` when that record, and all before it, are. */
+  /** Appends to the write-ahead log, and calls `durable` once that record and all earlier ones are durable. */
   readonly write: (record: DiskRecord, durable: (() => void) | undefined) => void
   readonly disk: Disk
 }

@@ -1,8 +1,9 @@
 /**
- * Replicas that go for good while the sets change: a disk that is lost in the middle of a move, and a node that an operator removes, alive
- * or dead, and later takes in again with an empty disk. Each once a run. The metadata quorum is the `Steward`'s matter.
+ * Permanent replica losses while replica sets change: a disk lost during a reassignment, and a node, live or dead, that
+ * an operator removes and later adds again with an empty disk. Each happens at most once per run. The `Steward` repairs
+ * the metadata quorum.
  *
- * A removal is brought to its end also after the world has healed.
+ * A removal runs to completion even after the faults have healed.
  */
 
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
@@ -16,21 +17,21 @@ import { dataTopics } from "../workload/Workload.ts"
 import type { SimNode } from "./SimNode.ts"
 import { votersSpare } from "./Wiping.ts"
 
-/** Mean time between two looks: short enough to meet each step of a move. */
+/** The mean interval between checks, short enough to hit each step of a reassignment. */
 const LOOK_MS = 10
 const ORDER_AGAIN_MS = 200
 const CONTROLLER_CHANCE = 0.3
 
-/** Yields what it waits for, and is asked again at the next look. */
+/** Yields the condition that it is waiting for, and is resumed at the next check. */
 type Steps = Generator<string, void>
 
 const partitionsOf = (image: MetadataImage): ReadonlyArray<PartitionImage> =>
   [...image.topics()].flatMap(({ partitions }) => partitions)
 
 export class Losses {
-  /** What the operator waits for; undefined before a removal and after it. */
+  /** The condition that the operator is waiting for. Undefined before and after a removal. */
   awaited: string | undefined
-  /** Nobody starts this node. */
+  /** The node that must not be started. */
   retired: number | undefined
   readonly #kernel: Kernel
   readonly #nodes: ReadonlyArray<SimNode>
@@ -42,18 +43,18 @@ export class Losses {
     this.#faults = faults
   }
 
-  /** No other disk may be lost in this run. */
+  /** Whether this run has one of these losses, in which case no other disk may be lost. */
   get acts(): boolean {
     return this.#removes || this.#wipes || hasLaggingMove(this.#kernel.options)
   }
 
-  /** An operator who removes members does not know at once which disks are lost. */
+  /** An operator who removes members does not know immediately which disks are lost. */
   get #votersAllow(): boolean {
     const { voters, membershipEveryMs } = this.#kernel.options
     return voters >= 3 && membershipEveryMs === 0
   }
 
-  /** Each set keeps a second disk, wherever the administrator moves it. */
+  /** Whether each replica set keeps a second disk, however the administrator reassigns it. */
   get #replicasAllow(): boolean {
     const { replicationFactor, reassignEveryMs } = this.#kernel.options
     return replicationFactor >= (reassignEveryMs > 0 ? 3 : 2)
@@ -86,7 +87,7 @@ export class Losses {
     if (this.#removes) this.#atSomeTime("removal", (random) => this.#beginRemoval(random))
   }
 
-  /** Tries from some moment on, until it is done or the world heals. */
+  /** Tries from a random time on, until `done` returns true or the faults heal. */
   #atSomeTime(stream: string, done: (random: Prng) => boolean): void {
     const random = this.#kernel.stream(stream)
     const look = (): void => {
@@ -132,7 +133,7 @@ export class Losses {
     const node = random.chance(CONTROLLER_CHANCE) ? controller : random.pick(this.#nodes)
     if (this.#kernel.options.removesDead) {
       if (!votersSpare(this.#nodes, node.node)) return false
-      this.#faults.note("death", `node ${node.node} dies for good`)
+      this.#faults.note("death", `node ${node.node} fails permanently`)
       this.#retire(node)
     }
     const steps = this.#removal(node)
@@ -167,12 +168,12 @@ export class Losses {
     this.retired = undefined
     if (!machine.up) machine.start()
     while (this.#controller?.image.brokers.get(node)?.directoryId !== machine.directoryId) {
-      yield `node ${node} is not taken in`
+      yield `node ${node} does not join`
     }
     this.#kernel.cover("operator.a node is taken in again")
   }
 
-  /** Some partition has lost its majority, and so never lets go of the node. */
+  /** Whether a partition has lost its majority, and so can never be moved off the node. */
   #isHeldForEver(node: number): boolean {
     const image = this.#controller?.image
     if (image === undefined) return false
@@ -183,7 +184,7 @@ export class Losses {
     })
   }
 
-  /** Half of the time for coming to rest has passed: what can be repaired is. */
+  /** Whether half of the liveness phase has passed, by which time everything repairable has been repaired. */
   get #isLate(): boolean {
     const { safetyMs, livenessMs } = this.#kernel.options
     return this.#kernel.nowMs() > safetyMs + livenessMs / 2

@@ -1,4 +1,4 @@
-/** The options of a run as the machines of a node take them. */
+/** Converts the options of a run to the options of a node's state machines. */
 import {
   type ControllerOptions,
   defaultControllerOptions
@@ -26,7 +26,7 @@ const raftOptions = (options: Options, self: Member): RaftOptions => ({
   electionTimeoutMs: options.electionTimeoutMs,
   heartbeatMs: options.heartbeatMs,
   lease: options.lease,
-  // Two clocks that each run wrong by `clockDrift`, the other way.
+  // Covers two clocks that each drift by `clockDrift` in opposite directions.
   clockDriftMax: Math.max(0.01, options.clockDrift * 2.5),
   appendBytesMax: options.appendBytesMax,
   inflightBytesMax: options.raftInflightBytesMax,
@@ -56,7 +56,7 @@ const controllerOptions = (options: Options): ControllerOptions => ({
   disconnectedMs: disconnectedMs(options),
   uncleanElection: () => options.uncleanElections,
   uncleanWaitMs: options.nodeSessionMs * 2,
-  // Half of the topics: learners begin anew with each leader there, and go on elsewhere.
+  // Half of the topics are compacted. Their learners are reset by each new leader, while other learners continue.
   compacts: ({ topicId }) => topicId.charCodeAt(topicId.length - 1) % 2 === 0,
   electionTimeoutMs: Math.max(20, options.promiseWaitMs),
   balanceIntervalMs: 500,

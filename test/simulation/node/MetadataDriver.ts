@@ -1,6 +1,7 @@
 /**
- * A simulated node's view of the metadata log: applies what Raft commits, proposes on the leader, and answers linearizable reads;
- * `core/node/Forwarding` carries the writes of all others. Waiters are registered before the proposal and woken after the apply.
+ * A simulated node's view of the metadata log. It applies what Raft commits, proposes on the leader, and serves
+ * linearizable reads. `core/node/Forwarding` forwards the writes of the other nodes. Waiters are registered before the
+ * proposal and woken after it is applied.
  */
 
 import type { Command } from "../../../packages/core/src/metadata/Command.ts"
@@ -29,15 +30,15 @@ export interface ImageListener {
 }
 
 const WAITERS_MAX = 10_000
-/** R5: a write or a read that is not settled by then is answered; it may still happen. */
+/** The timeout for a write or a read. An operation that times out may still take effect. */
 const WAIT_MS = 2_000
 
-/** Ids of tickets and forwards of one process do not meet: each counts from the process's first. */
+/** Ticket ids and forwarding ids are separate sequences, each starting at the process's first id. */
 const forwardingOptions = ({ firstId }: Host) => ({ firstId, retryMs: 20, answerMs: 300, writesMax: 1_000 })
 
 interface Waiting {
   readonly expiresMs: number
-  /** The wait is over without an outcome. */
+  /** Called when the wait times out. */
   readonly expire: () => void
 }
 
@@ -46,7 +47,7 @@ export class MetadataDriver {
   readonly #host: Host
   readonly #listener: ImageListener
   #raft: Raft | undefined
-  /** Of tickets. */
+  /** The next ticket. */
   #next: number
   readonly forwarding: Forwarding
   readonly #tickets = new Map<number, Written>()
@@ -86,7 +87,7 @@ export class MetadataDriver {
     return next
   }
 
-  /** Those who wait here; a process that dies takes them with it. */
+  /** The number of waiting requests, which are lost if the process dies. */
   get pending(): number {
     return this.#tickets.size + this.forwarding.pending + this.#reads.size + this.#offsetWaiters.length
   }
@@ -117,7 +118,7 @@ export class MetadataDriver {
     this.#wake()
   }
 
-  /** By each node when it applies the command; checkers take the first. */
+  /** Reports elections. Every node does so when it applies the command, and the checkers use the first report. */
   #tellElections(before: MetadataImage, delta: MetadataDelta): void {
     for (const { topic, partition } of delta.partitionsChanged) {
       const { topicId } = topic
@@ -155,7 +156,7 @@ export class MetadataDriver {
 
   // --- writing
 
-  /** On the leader only; everybody else forwards. */
+  /** Proposes a command on the leader. Other nodes forward it instead. */
   proposeHere(command: Command, answer: Written): void {
     const ticket = this.ticket(answer)
     const outcome = this.#raft!.propose(this.#host.nowMs(), ticket, encodeCommand(command))
@@ -181,7 +182,7 @@ export class MetadataDriver {
 
   // --- reading
 
-  /** `read` sees an image that is linearizable; not `ok` when nobody could say that of any. */
+  /** Passes a linearizable image to `read`. `ok` is false if no image could be confirmed. */
   linearizable<A>(read: (image: MetadataImage) => A, answer: (value: A | undefined, ok: boolean) => void): void {
     const raft = this.#raft!
     const ticket = this.#next++
@@ -191,7 +192,7 @@ export class MetadataDriver {
     }
     const done = (ok: boolean, lease: boolean) => {
       const value = ok ? read(this.image) : undefined
-      // Rule 28: the lease is checked after the image was read. One that is over by then proves nothing: a round decides.
+      // Rule 28: the lease is checked after the image was read. If it has expired, a heartbeat round decides.
       if (!lease || raft.leaseHolds(this.#host.nowMs())) return answer(value, ok)
       this.#host.cover("lease over")
       this.linearizable(read, answer)

@@ -1,6 +1,6 @@
 /**
- * The batches of one replica on a simulated node, and the producers' state that follows from them: what storage is to a real
- * partition. Cut, reset and grown only by what the replica's machine wrote.
+ * The batches of one replica on a simulated node, and the producer state derived from them. It stands in for a real
+ * partition's storage, and changes only through the writes of the replica's state machine.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import { writeInt16, writeInt32, writeInt64 } from "../../../packages/core/src/base/Bytes.ts"
@@ -25,7 +25,7 @@ export class PartitionLog {
   startOffset: number
   endOffset: number
   #producers = new ProducerState()
-  /** What the producers had done before the first batch in here; undefined when nothing. */
+  /** The producer state before the first stored batch, or undefined if it is empty. */
   #base: Uint8Array | undefined
 
   constructor(
@@ -52,13 +52,16 @@ export class PartitionLog {
   truncateTo(offset: number): void {
     let kept = this.batches.length
     while (kept > 0 && this.batches[kept - 1]!.baseOffset >= offset) kept--
-    assert(kept === 0 || this.batches[kept - 1]!.endOffset <= offset, "a cut must not split a batch")
+    assert(kept === 0 || this.batches[kept - 1]!.endOffset <= offset, "a truncation must not split a batch")
     this.batches.length = kept
     this.endOffset = offset
     if (!this.#producers.truncateTo(offset)) this.#producers = this.#replayed(Number.POSITIVE_INFINITY)
   }
 
-  /** `state`: the leader's at that place; undefined: the log begins anew at its own start. */
+  /**
+   * Resets the log. `state` is the leader's producer state at that position, or undefined if the log is reset to its
+   * own start.
+   */
   reset(to: Point, state: Uint8Array | undefined): void {
     this.#base = state ?? this.startState()
     this.batches.length = 0
@@ -67,12 +70,15 @@ export class PartitionLog {
     this.#producers = this.#replayed(Number.POSITIVE_INFINITY)
   }
 
-  /** What the producers had done before the log start. */
+  /** Returns the producer state at the log start. */
   startState(): Uint8Array {
     return this.#replayed(this.startOffset).encode()
   }
 
-  /** Batches below stay in memory: producers' state must survive retention, as its snapshots do on a real disk. */
+  /**
+   * Moves the log start. Earlier batches stay in memory, because producer state must survive retention, as its
+   * snapshots do on a real disk.
+   */
   startAt(offset: number): void {
     this.startOffset = Math.max(this.startOffset, offset)
   }

@@ -1,7 +1,6 @@
 /**
- * One process lifetime of a simulated node: the drivers around the pure machines, put together as the real broker's shells
- * will be, and pumped until nobody has anything more to say. A crash drops the object; what it kept on the disk is all that
- * the next one finds.
+ * One process run of a simulated node: the drivers around the pure state machines, wired together as in the real broker
+ * and pumped until none has more output. A crash drops the object, and the next process finds only what is on the disk.
  */
 
 import { assert } from "../../../packages/core/src/base/Assert.ts"
@@ -43,7 +42,7 @@ const nodeOf = (host: Host): NodeHost => ({
 })
 
 const CONTROL_BYTES = 200
-/** More rounds than this without an end is a circle. */
+/** More rounds than this indicate an endless loop. */
 const PUMP_ROUNDS_MAX = 10_000
 
 export class Process {
@@ -115,7 +114,7 @@ export class Process {
   }
 
   #apply(apply: Apply): void {
-    // What became true under the image as it is is observed beside that image.
+    // Report pending events first, so that they are observed with the image under which they happened.
     this.replicas.hosting.handleEvents()
     this.metadata.apply(apply)
     const { raft } = this.raft
@@ -166,10 +165,10 @@ export class Process {
     this.metadata.forwarding.leaderChanged()
   }
 
-  /** Until nobody has anything to say. */
+  /** Runs the drivers until none has more output. */
   pump(): void {
     for (let round = 0; ; round++) {
-      assert(round < PUMP_ROUNDS_MAX, "the machines of a node must come to rest")
+      assert(round < PUMP_ROUNDS_MAX, "the state machines of a node must become idle")
       const raft = this.raft.pump()
       this.#followLeader()
       const replicas = this.replicas.hosting.pump()

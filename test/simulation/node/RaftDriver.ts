@@ -1,6 +1,6 @@
 /**
- * The shell around `core/raft` on a simulated node: persists, sends, applies, answers, in that order, as `raft/Ready` says.
- * It decides nothing. Snapshots of the image are taken by log growth.
+ * The driver of `core/raft` on a simulated node. It persists, sends, applies and responds, in the order that
+ * `raft/Ready` prescribes, and makes no decisions. It snapshots the image when the log has grown.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
@@ -40,7 +40,7 @@ export class RaftDriver {
   readonly #events: RaftEvents
   #snapshot: Snapshot | undefined
   #snapshotUnderWay = false
-  /** In force at the applied index: what a snapshot taken there must say. */
+  /** The configuration in effect at the applied index, which a snapshot at that index must contain. */
   #applied: Configuration
   #role = ""
   #term = 0
@@ -65,7 +65,7 @@ export class RaftDriver {
     )
   }
 
-  /** Takes everything that the machine has to say. True when there was something. */
+  /** Processes all output of the state machine. Returns whether there was any. */
   pump(): boolean {
     let any = false
     for (let ready = this.raft.ready(); ready !== undefined; ready = this.raft.ready()) {
@@ -100,7 +100,7 @@ export class RaftDriver {
       const previousTerm = this.raft.termAt(write.entries[0]!.index - 1) ?? -1
       host.observe({ _tag: "RaftAppended", ...this.#at(), entries: write.entries, previousTerm })
     }
-    // An empty record: its durability stands for everything before it.
+    // An empty record, whose durability implies that of everything before it.
     const vote = write.hardState
     host.write({ _tag: "Entries", entries: [] }, () => {
       if (vote !== undefined) {
@@ -128,7 +128,7 @@ export class RaftDriver {
     }
   }
 
-  /** By growth of the log, one under way at a time. */
+  /** Takes a snapshot if the log has grown enough and none is in progress. */
   #maybeSnapshot(): void {
     const { raft } = this
     const due = raft.snapshotWanted || raft.bytesSinceSnapshot >= this.#host.settings.snapshotAfterBytes
@@ -137,7 +137,7 @@ export class RaftDriver {
     const term = raft.termAt(index)
     if (term === undefined || index <= (this.#snapshot?.index ?? 0)) return
     const image = this.#events.image()
-    assert(image.offset === index + 1, "a snapshot is taken of what has been applied")
+    assert(image.offset === index + 1, "a snapshot must cover exactly the applied entries")
     const snapshot: Snapshot = { index, term, configuration: this.#applied, payload: encodeSnapshot(image) }
     this.#snapshotUnderWay = true
     this.#host.cover("snapshot taken")

@@ -1,6 +1,6 @@
 /**
- * The replicas of one simulated node: `core/node/Hosting` over logs on the simulated disk, and the answers to producers and
- * readers. It decides nothing about replication.
+ * The replicas of one simulated node: `core/node/Hosting` over logs on the simulated disk, and the responses to
+ * producers and consumers. It makes no replication decisions.
  */
 import type { MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
@@ -66,7 +66,7 @@ export class ReplicaDriver {
     this.hosting.restored(image)
   }
 
-  /** Rule 25 is the caller's: a node that has lost its controller does not get here. */
+  /** Handles a produce request. The caller enforces rule 25, so a node that has lost its controller never gets here. */
   produce(
     topicId: string,
     partition: number,
@@ -91,7 +91,7 @@ export class ReplicaDriver {
       if (errorCode !== ErrorCode.NONE) return fail(errorCode)
       if (duplicate !== undefined) {
         this.#host.cover("duplicate retry")
-        // Rule 22: held is not committed.
+        // Rule 22: a stored batch may not be committed yet.
         return shell.wait(epoch, duplicate.endOffset, expiresMs, settled(duplicate.baseOffset))
       }
     }
@@ -143,7 +143,7 @@ export class ReplicaDriver {
     this.#host.cover("log start moved")
   }
 
-  // --- who waits
+  // --- waiters
 
   tick(): void {
     const nowMs = this.#host.nowMs()

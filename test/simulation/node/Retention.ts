@@ -1,6 +1,6 @@
 /**
- * Retention on simulated nodes: now and then a replica that leads lets go of its oldest records, never beyond its high
- * watermark, so that others find the log start above their own end (rule 7).
+ * Retention on simulated nodes: a leader occasionally deletes its oldest records, never beyond its high watermark, so
+ * that other replicas find the log start beyond their own end (rule 7).
  */
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
 import type { Kernel } from "../kernel/Kernel.ts"

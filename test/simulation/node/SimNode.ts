@@ -1,6 +1,6 @@
 /**
- * A node of the simulated cluster over all its lives: starts, crashes, pauses, wiped disks. It owns the disk, what would
- * survive on it, the clock of the present process, and the process itself; whatever a process knew dies with it.
+ * A node of the simulated cluster, across starts, crashes, pauses and wiped disks. It owns the disk, its durable state,
+ * and the current process with its clock. A process's memory is lost when it dies.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
@@ -26,7 +26,7 @@ export interface SimNodeParts {
   readonly node: number
   readonly settings: NodeSettings
   readonly machines: (self: Member) => Pick<ProcessParts, "raft" | "replicas" | "controller">
-  /** What the first voters of the cluster were told to begin with. */
+  /** The initial configuration of the cluster's first voters. */
   readonly bootstrap: Configuration
 }
 
@@ -69,10 +69,10 @@ export class SimNode implements NodeView {
     return this.#process
   }
 
-  // --- lives
+  // --- lifecycle
 
   start(): void {
-    assert(this.#process === undefined, "a node that runs is not started")
+    assert(this.#process === undefined, "a running node must not be started")
     const { kernel, machines, bootstrap } = this.#parts
     this.incarnation++
     const drift = kernel.options.clockDrift
@@ -93,7 +93,7 @@ export class SimNode implements NodeView {
       host: this.#host(clock),
       found: this.#durable.clone(),
       ...machines(this.self),
-      // A directory formatted later knows nothing of how the cluster began (rule 18).
+      // A directory formatted later does not know the bootstrap configuration (rule 18).
       bootstrap: wiped ? EMPTY_CONFIGURATION : bootstrap
     })
     kernel.network.attach(this.node, {
@@ -103,7 +103,7 @@ export class SimNode implements NodeView {
     this.#run(() => {})
   }
 
-  /** Kill -9 with a power cut: what was not synced is lost, or a part of it. */
+  /** Simulates a power failure, which loses some or all of the unsynced records. */
   crash(): void {
     if (this.#process === undefined) return
     const { kernel } = this.#parts
@@ -151,7 +151,7 @@ export class SimNode implements NodeView {
     this.#run((process) => answerClient(process, request, answer))
   }
 
-  /** Runs one input of the process, now or when it wakes, and everything that follows from it. */
+  /** Runs one input and all its consequences, now or when the paused process resumes. */
   #run(input: (process: Process) => void): void {
     const process = this.#process
     if (process === undefined) return
@@ -169,7 +169,7 @@ export class SimNode implements NodeView {
     this.#run(input)
   }
 
-  /** Rule 20: the process ends by itself. Its disk must be formatted before it is of use again. */
+  /** Exits the process (rule 20). Its disk must be formatted before it can be used again. */
   #exit(): void {
     this.#parts.kernel.cover("exits on a refused registration")
     this.#parts.kernel.after(0, "exit", () => this.crash())
@@ -212,7 +212,7 @@ export class SimNode implements NodeView {
       random: this.#random.fork(),
       nowMs: clock.nowMs,
       send: (to: number, lane: Lane, message: unknown, bytes: number) => {
-        // A node talks to itself without a network, but never inside its own turn.
+        // A node's messages to itself bypass the network, but are delivered in a later event.
         if (to === node) clock.after(0, "to itself", () => this.#run((process) => process.receive(node, lane, message)))
         else kernel.network.send(node, to, lane, message, bytes)
       },

@@ -1,6 +1,6 @@
 /**
- * The log of one replica on a simulated node, and those who wait for it: what storage and a partition are to the machine in a
- * real broker. Tells the checkers what becomes true.
+ * The log of one replica on a simulated node, and the requests that wait for it. It stands in for a real broker's
+ * storage and partition, and reports observations to the checkers.
  */
 import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
 import type { HostedReplica, LogRead, ReplicaShell } from "../../../packages/core/src/node/HostedReplica.ts"
@@ -17,7 +17,7 @@ export interface ProduceAnswer {
   readonly epoch: number
 }
 
-/** Who waits for a place in the log to be committed. Never for an offset alone (rule 5). */
+/** A request waiting for a log position to be committed. It never waits for an offset alone (rule 5). */
 interface Waiter {
   readonly expiresMs: number
   readonly epoch: number
@@ -28,7 +28,7 @@ interface Waiter {
 export class SimReplica implements ReplicaShell<SimBatch> {
   readonly log: PartitionLog
   highWatermark: number
-  /** Tells the machine of its durable writes; set when it exists. */
+  /** Notifies the state machine of its durable writes. Set once the state machine exists. */
   durable: (sequence: number) => void = () => {}
   readonly #host: Host
   readonly #at: { readonly node: number; readonly incarnation: number; readonly topicId: string; partition: number }
@@ -55,7 +55,7 @@ export class SimReplica implements ReplicaShell<SimBatch> {
   write(sequence: number, write: ReplicaWrite<SimBatch>): void {
     const { topicId, partition } = this.#at
     const cuts = write._tag === "Truncate" || write._tag === "Reset"
-    // A checker compares a cut with what is there before it, and everything else with what is there after it.
+    // Checkers compare a truncation with the log before it, and all other writes with the log after them.
     if (cuts) this.#keep(write)
     this.#host.write({ _tag: "Replica", topicId, partition, write }, () => this.durable(sequence))
     if (!cuts) this.#keep(write)
@@ -117,7 +117,7 @@ export class SimReplica implements ReplicaShell<SimBatch> {
     return this.log.startState()
   }
 
-  // --- what became true
+  // --- observations
 
   leads(epoch: number): void {
     const { replica } = this.#hosted!
@@ -156,16 +156,16 @@ export class SimReplica implements ReplicaShell<SimBatch> {
     this.#failWaiters()
   }
 
-  // --- who waits
+  // --- waiters
 
-  /** Until `expiresMs` (R23): the record may be there all the same. */
+  /** Waits for the commit until `expiresMs`. After a timeout the record may still be committed. */
   wait(epoch: number, endOffset: number, expiresMs: number, answer: (errorCode: ErrorCode) => void): void {
     if (endOffset <= this.highWatermark) answer(ErrorCode.NONE)
     else this.#waiters.push({ epoch, endOffset, expiresMs, answer })
   }
 
   nextDeadline(): number {
-    // The oldest comes first, but for retries, which are no older than what they repeat.
+    // The oldest waiter comes first, except for retries, which are no older than their originals.
     return this.#waiters[0]?.expiresMs ?? Number.POSITIVE_INFINITY
   }
 

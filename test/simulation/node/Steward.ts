@@ -1,8 +1,8 @@
 /**
- * The operator of the simulated cluster who replaces lost disks in the metadata quorum: the old member goes, the new one
- * comes as a learner and votes when it has caught up (rule 18). Partitions are the controller's matter.
+ * The simulated operator that replaces lost disks in the metadata quorum: it removes the old member, adds the new one
+ * as a learner, and promotes it once it has caught up (rule 18). The controller repairs the partitions.
  *
- * While faults act it cares for wiped nodes only; after healing it takes in every node, so that all can converge.
+ * During the safety phase it handles only wiped nodes. After healing it adds every node, so that all can converge.
  */
 import { type Member, sameMember } from "../../../packages/core/src/raft/Entry.ts"
 import type { Kernel } from "../kernel/Kernel.ts"

@@ -1,4 +1,4 @@
-/** Which disks may be lost without breaking the promises: what a wipe takes must be what every quorum can spare (rule 18). */
+/** Decides which disks may be lost without breaking a guarantee: only those that every quorum can spare (rule 18). */
 import type { Member } from "../../../packages/core/src/raft/Entry.ts"
 import type { SimNode } from "./SimNode.ts"
 
@@ -9,18 +9,18 @@ const survives = (nodes: ReadonlyArray<SimNode>, members: ReadonlyArray<Member>,
   return !intact.some(({ node }) => node === lost) || intact.length - 1 >= majority(members.length)
 }
 
-/** Whether all others are up, and in the eyes of each the voters keep a majority whose disks are their own. */
+/** Whether all other nodes are up, and each of them sees a majority of voters with intact disks without this one. */
 export const votersSpare = (nodes: ReadonlyArray<SimNode>, lost: number): boolean =>
   nodes.every(({ node, raft }) => {
     if (raft === undefined) return node === lost
-    // Where it has not heard yet who votes, the disk may be the only one that knows.
+    // If a node does not know the voters yet, this disk may be the only one that does.
     const { voters } = raft.configuration
     return voters.length > 0 && survives(nodes, voters, lost)
   })
 
 /**
- * Whether, in the eyes of every node, each set that holds `lost` keeps a majority of members whose disks are their own. Nothing
- * may be on its way that changes the sets: all others are up, and their leader has applied all that it has.
+ * Whether every node sees an intact majority without `lost` in each set that contains it. No set change may be pending:
+ * all other nodes are up, and their leader has applied its whole log.
  */
 export const mayWipe = (nodes: ReadonlyArray<SimNode>, lost: number): boolean => {
   const leaders = nodes.filter((node) => node.raft?.role === "leader" && node.node !== lost)
@@ -32,7 +32,7 @@ export const mayWipe = (nodes: ReadonlyArray<SimNode>, lost: number): boolean =>
     if (raft === undefined) return true
     for (const topic of image.topics()) {
       for (const partition of topic.partitions) {
-        // On its way to fewer replicas the controller would count on a disk of whose loss it has not heard yet.
+        // While the set shrinks, the controller could rely on a disk whose loss it has not noticed yet.
         if (partition.target.length + partition.adding.length > 0) return false
         const replicas = partition.replicas.map((id, i) => ({ node: id, directoryId: partition.directories[i]! }))
         const counted = replicas.filter((replica) => !partition.adding.includes(replica.node))

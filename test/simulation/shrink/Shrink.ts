@@ -1,12 +1,13 @@
 /**
- * A failing run made simpler, one option at a time: what still breaks the same rule is kept. Options are drawn from streams of
- * their own, so most changes leave the rest of the run as it was. Not here: shrinking the history itself, or other seeds.
+ * Simplifies a failing run one option at a time, keeping each change with which it still breaks the same rule. Options
+ * have their own random streams, so most changes leave the rest of the run as it was. It does not shrink the history
+ * itself or try other seeds.
  */
 import type { Job } from "../hunt/Jobs.ts"
 import { drawOptions, type OptionKey, type Options, overrideOptions } from "../kernel/Options.ts"
 import type { RunResult } from "../kernel/RunResult.ts"
 
-/** The same key again replaces what was set before. */
+/** Adds an override, replacing any earlier one for the same key. */
 const withSet = (sets: ReadonlyArray<string>, set: string): ReadonlyArray<string> => {
   const key = set.slice(0, set.indexOf("=") + 1)
   return [...sets.filter((other) => !other.startsWith(key)), set]
@@ -80,7 +81,7 @@ const PLAIN: ReadonlyArray<string> = [
   "removesNode=false"
 ]
 
-/** Limits that are in nobody's way. */
+/** Limits that are too high to matter. */
 const ROOMY: ReadonlyArray<string> = [
   "snapshotAfterBytes=1000000",
   "snapshotChunkBytes=65536",
@@ -92,12 +93,14 @@ const ROOMY: ReadonlyArray<string> = [
   "tailBatches=1000"
 ]
 
-/** Without faults their weights are of no consequence: the command is shorter without them. */
+/**
+ * Whether an option has no effect. Without faults the weights do not matter, and omitting them keeps the command short.
+ */
 const isMoot = (options: Options, key: OptionKey): boolean =>
   options.faultEveryMs === 0 &&
   (key === "wipesMax" ? options.bias !== "wipe" : key.endsWith("Weight") && !key.startsWith("acks"))
 
-/** Every simplification of `options` that is worth a try, the greatest first. */
+/** Returns every simplification of `options` that is worth trying, largest first. */
 const candidates = (options: Options): ReadonlyArray<ReadonlyArray<string>> => {
   const off = OFF.filter((key) => options[key] !== 0 && !isMoot(options, key)).map((key) => `${key}=0`)
   const plain = PLAIN.filter(
@@ -119,7 +122,7 @@ const candidates = (options: Options): ReadonlyArray<ReadonlyArray<string>> => {
   ]
 }
 
-/** A shorter safety phase: just what the violation needs, or half of what is left. */
+/** Returns shorter safety phases: an eighth, a half, or just long enough for the violation. */
 const shorter = (options: Options, result: RunResult): ReadonlyArray<ReadonlyArray<string>> => {
   const atMs = Math.ceil(result.violation?.atMs ?? Number.NaN) + 1
   const lengths = [options.safetyMs / 8, options.safetyMs / 2, atMs].map((ms) => Math.ceil(ms))
@@ -144,7 +147,7 @@ const optionsOf = (job: Job): Options | undefined => {
   return "problem" in found ? undefined : found.options
 }
 
-/** Undefined when the job does not fail at all. */
+/** Shrinks a job. Returns undefined if it does not fail. */
 export const shrink = (
   run: (job: Job) => RunResult,
   job: Job,
@@ -173,7 +176,7 @@ export const shrink = (
     if (options === undefined) break
     for (const change of [...candidates(options), ...shorter(options, result)]) {
       if (runs >= limits.runsMax || limits.nowMs() >= endMs) return { job: best, result, runs }
-      // What an earlier change of this round made moot is not tried again.
+      // Skip changes that an earlier change of this round has made irrelevant.
       if (!changes(best, change)) continue
       if (attempt(change)) improved = true
     }

@@ -1,4 +1,7 @@
-/** Holds a store against a state of the model. Each comparison answers the first difference as a sentence, or nothing. */
+/**
+ * Compares a store with a state of the model. Each comparison returns a description of the first difference, or
+ * undefined.
+ */
 import { readMarker } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
@@ -8,10 +11,15 @@ import { abortedOf, type Entry, type Excuses, isMarker, type LogState, NOW_MILLI
 
 type Difference = string | undefined
 
-/** offset → the name of its record or what its marker says, and whether a reader of committed records drops it. */
+/**
+ * By offset: the record's name or the transaction marker's contents, and whether a read_committed consumer drops it.
+ */
 export type Seen = ReadonlyMap<number, { readonly name: string; readonly isDropped: boolean }>
 
-/** Reads as Kafka's consumer does: a producer's records are dropped from where it is told so until its next abort. */
+/**
+ * Reads like Kafka's consumer, which drops a producer's records from the start of an aborted transaction to its abort
+ * marker.
+ */
 export const seenIn = (store: PartitionStore, bytes: Uint8Array): Seen => {
   const seen = new Map<number, { name: string; isDropped: boolean }>()
   const told = [...store.producers.transactions.abortedBetween(store.logStartOffset, store.logEndOffset)]
@@ -65,7 +73,7 @@ const inRecords = (seen: Seen, log: LogState, { compacted }: Excuses): Differenc
 }
 
 const inEpochs = (store: PartitionStore, log: LogState): Difference => {
-  // Of an empty log that has lost its last marker nothing tells the epoch before it.
+  // An empty log that has lost its last epoch start record has no record of the previous epoch.
   if (log.start === log.end && store.epochs.size === 0 && log.epochs.at(-1)?.start !== log.end) return undefined
   for (let offset = log.start; offset <= log.end; offset++) {
     const due = log.epochs.findLast(({ start }) => start <= offset)?.epoch ?? -1

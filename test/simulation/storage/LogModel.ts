@@ -1,16 +1,19 @@
-/** What one replica's log must be, as plain lists. A state is never changed, so that those which a crash may leave can all be kept. */
+/**
+ * The model of one replica's log, as plain lists. States are immutable, so that every state that a crash may leave can
+ * be kept.
+ */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 
 export const NOW_MILLIS = 1_700_000_000_000
-/** Batches, and markers, of one producer that are known without the log. */
+/** The number of batches, and of transaction markers, that are remembered per producer without the log. */
 const REMEMBERED = 5
 
 export interface ModelRecord {
   readonly offset: number
   readonly key: string
-  /** No two records of a history have the same. */
+  /** Unique within a history. */
   readonly name: string
 }
 
@@ -30,7 +33,7 @@ export interface LogState {
   readonly hostedAt: number
   readonly start: number
   readonly end: number
-  /** Deleted and compacted ones too. */
+  /** Includes deleted and compacted entries. */
   readonly entries: ReadonlyArray<Entry>
   readonly epochs: ReadonlyArray<{ readonly epoch: number; readonly start: number }>
 }
@@ -80,13 +83,13 @@ export const transactionsOf = (log: LogState): ReadonlyArray<Transaction> => {
 export const abortedOf = (log: LogState): ReadonlySet<Entry> =>
   new Set(transactionsOf(log).flatMap(({ entries, marker }) => (marker?.kind === "abort" ? entries : [])))
 
-/** What a log need not know, by all that it has been through. */
+/** The information that a log may legitimately have lost, given its history. */
 export class Excuses {
-  /** Compaction may have taken these. */
+  /** Records and entries that compaction may have removed. */
   readonly compacted = new Set<ModelRecord | Entry>()
-  /** Only the log itself tells of these, should all that their producer wrote later be cut. */
+  /** Entries that only the log itself remembers if all their producer's later writes are truncated. */
   readonly outlived = new Set<Entry>()
-  /** First batches of transactions whose end was committed: the same. */
+  /** The first batches of transactions whose end was committed, which likewise only the log remembers. */
   readonly ended = new Set<Entry>()
 
   appended({ entries }: LogState): void {
@@ -101,7 +104,7 @@ export class Excuses {
     }
   }
 
-  /** The cleaner is at work, and everything below `committed` is committed. */
+  /** Records that the cleaner is running, and that everything below `committed` is committed. */
   cleaning(log: LogState, committed: number): void {
     const unstable = transactionsOf(log).filter(({ marker }) => marker === undefined || marker.base >= committed)
     const held = unstable.flatMap(({ entries }) => entries).filter(({ end }) => end > log.start)
@@ -118,7 +121,7 @@ export class Excuses {
   }
 }
 
-/** A batch that may come next. Producers come and go: those with even ids write in transactions. */
+/** Returns a valid next batch. The set of producers changes over time, and those with even ids are transactional. */
 export const nextEntry = (log: LogState, random: Prng, serial: number, valueBytes: number, share: number): Entry => {
   const producerId = random.chance(share) ? Math.floor(serial / 25) + random.below(3) : -1
   const own = log.entries.filter((entry) => entry.producerId === producerId)

@@ -1,4 +1,4 @@
-/** What a replica does with its store between a start and its end, each step to the model as well. */
+/** The operations of a replica on its store during one process run. Each is also applied to the model. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
@@ -25,18 +25,18 @@ import {
 } from "./LogModel.ts"
 import { type Layers, PLACED_BYTES_MIN, type StorageProcess } from "./StorageProcess.ts"
 
-/** What outlives the processes. */
+/** The state that outlives the processes. */
 export interface History {
   readonly settings: Omit<TopicSettings, "compacts"> & { compacts: boolean }
-  /** Of the batches, those with a producer id. */
+  /** The share of batches that have a producer id. */
   readonly numberedShare: number
   readonly hasSlowWal: boolean
   readonly excuses: Excuses
   readonly say: (line: string) => void
-  /** What a crash may leave, each with where the WAL ended behind it. The last one is the present. */
+  /** The states that a crash may leave, each with the WAL's end address after it. The last one is the current state. */
   states: Array<{ readonly log: LogState; address: number }>
   committed: number
-  /** Compaction has relied on what lies below it: no cut goes there. */
+  /** Compaction has relied on the log below this offset, so no truncation may go there. */
   cleanable: number
   serial: number
 }
@@ -75,7 +75,7 @@ export class StorageLife {
     return store
   }
 
-  /** What was found must be a state that the crash may have left, and is the only one from now on. */
+  /** Checks that the recovered state is one that the crash may have left, and makes it the only state. */
   async begin(): Promise<void> {
     const history = this.#history
     const log = await this.#matching(history.states.map(({ log }) => log))
@@ -105,7 +105,7 @@ export class StorageLife {
     return { ...log, start }
   }
 
-  /** States before the newest durable one cannot come back. */
+  /** Drops the states before the newest durable one, which a crash can no longer bring back. */
   forgetOverwritten(): void {
     const { states } = this.#history
     const durable = this.#layers.wal.durableAddress()
@@ -115,21 +115,21 @@ export class StorageLife {
     )
   }
 
-  /** `attempt` answers false while the WAL has no room. */
+  /** Applies a change. `attempt` returns false while the WAL has no space. */
   async #change(line: string, logs: ReadonlyArray<LogState>, attempt: () => boolean): Promise<void> {
     const { wal, settler } = this.#layers
     const states = logs.map((log) => ({ log, address: Number.POSITIVE_INFINITY }))
     if (line !== "") this.#history.say(line)
     this.#history.states.push(...states)
     let turns = 0
-    await this.#process.until("the wait for room", () => {
+    await this.#process.until("the wait for space", () => {
       if (++turns % 50 === 0) this.#process.fork(settler.idle)
       return attempt()
     })
     for (const state of states) state.address = wal.segments().at(-1)!.endAddress
   }
 
-  /** Logs begin at odd offsets of the metadata, and end at even ones. */
+  /** Logs are created at odd metadata offsets, and dropped at even ones. */
   async #host(): Promise<void> {
     const at = this.#log.hostedAt + 1
     this.#history.cleanable = 0
@@ -162,7 +162,7 @@ export class StorageLife {
   }
 
   async commit(random: Prng): Promise<void> {
-    // A majority may have what this disk has not yet.
+    // A majority may have records that this disk does not have yet.
     if (random.chance(0.5)) await this.flush()
     const history = this.#history
     const offset = this.#log.entries.at(-random.pick([1, 1, 2, 5]))?.end ?? 0
@@ -178,7 +178,7 @@ export class StorageLife {
     return this.#cutAbove(random, this.#history.committed)
   }
 
-  /** After an unclean election. */
+  /** Truncates committed records, as after an unclean election. */
   deepCut(random: Prng): Promise<void> {
     return this.#cutAbove(random, 0)
   }
@@ -190,7 +190,7 @@ export class StorageLife {
     const { base } = random.pick(places.slice(-random.pick([2, 6, 40])))
     const { epoch } = log.epochs.findLast(({ start }) => start <= base)!
     history.committed = Math.min(history.committed, base)
-    await this.#change(`cut ${base}`, [cutAt(log, base, epoch)], () => this.#store.truncateTo(base, epoch))
+    await this.#change(`truncate ${base}`, [cutAt(log, base, epoch)], () => this.#store.truncateTo(base, epoch))
   }
 
   async start(random: Prng): Promise<void> {
@@ -203,9 +203,9 @@ export class StorageLife {
     })
   }
 
-  /** The leader's log starts beyond the end of this one. */
+  /** Resets the log, as if the leader's log started beyond its end. */
   async reset(random: Prng): Promise<void> {
-    // A leader hears from a log that is new, or has begun anew, before it sends this.
+    // A leader sends a reset only after it has heard from a new or reset log.
     if (this.#isNew) await this.flush()
     this.#isNew = true
     const [history, store, old] = [this.#history, this.#store, this.#log]
@@ -220,7 +220,7 @@ export class StorageLife {
     history.excuses.committed(log, start)
     const emptied = cutAt(old, old.start, -1)
     const steps = [emptied, { ...log, start, epochs: [] }, { ...log, start, epochs: [{ epoch, start }] }]
-    await this.#change(`begin anew at ${start}`, steps, () => {
+    await this.#change(`reset to ${start}`, steps, () => {
       if (!store.truncateTo(store.logStartOffset)) return false
       store.startAt(start)
       if (!store.noteLogStart() || !store.beginEpoch(epoch)) return false
@@ -245,19 +245,19 @@ export class StorageLife {
     await this.#host()
   }
 
-  /** Another partition moves the WAL on. */
+  /** Advances the WAL with another partition's writes. */
   async others(random: Prng): Promise<void> {
     const other = openStream(this.#layers, STREAM + 1)
     const count = random.pick([4, 13, 13])
     this.#history.say(`${count} batches of another partition`)
     for (let i = 0; i < count; i++) await this.#change("", [], () => append(other, OTHER_BATCH) !== undefined)
     other.startAt(other.logEndOffset)
-    if (random.chance(0.7)) await this.#work(random, "settle segments", this.#layers.settler.idle)
+    if (random.chance(0.7)) await this.#work(random, "flush segments", this.#layers.settler.idle)
   }
 
   settle(random: Prng): Promise<void> {
     const end = random.chance(0.5) ? undefined : this.#history.committed
-    return this.#work(random, "settle the partition", this.#layers.settler.settleNow(this.#store, end))
+    return this.#work(random, "flush the partition", this.#layers.settler.settleNow(this.#store, end))
   }
 
   checkpoint(random: Prng): Promise<void> {
@@ -279,7 +279,7 @@ export class StorageLife {
 
   #excuseCleaning(): void {
     const history = this.#history
-    // A snapshot may know that a marker is committed where a crash has taken the high watermark.
+    // A snapshot may know that a transaction marker is committed even if a crash has lost the high watermark.
     const ended = transactionsOf(this.#log).filter(({ entries }) => history.excuses.ended.has(entries[0]!))
     history.cleanable = Math.max(history.cleanable, history.committed, ...ended.map(({ marker }) => marker?.end ?? 0))
     history.excuses.cleaning(this.#log, history.cleanable)
@@ -304,7 +304,7 @@ export class StorageLife {
   }
 
   async look(): Promise<void> {
-    // Records and what is told of aborted ones must be of one moment.
+    // The records and the list of aborted transactions must be read at the same moment.
     await this.#process.until("compaction", () => this.#cleanings === 0)
     await this.#matching([this.#log])
   }

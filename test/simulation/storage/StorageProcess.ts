@@ -1,6 +1,7 @@
 /**
- * One life of the storage layers on a simulated disk. Its clock stands still, so that everything happens in turns of the event loop and
- * in the same order each time. Whatever is logged as a warning or worse while the disk lives is a failure, and so is waiting for ever.
+ * One process run of the storage layers on a simulated disk. Its clock is frozen, so everything happens in event-loop
+ * ticks, in the same order each time. A warning or error logged before the crash is a failure, and so is a wait that
+ * never ends.
  */
 import { setImmediate as nextTurn } from "node:timers/promises"
 import { compress } from "@chronik-effect/server/io/Compression.ts"
@@ -61,12 +62,12 @@ export class StorageProcess {
     return this.run("the stop", Scope.close(this.#scope, Exit.void))
   }
 
-  /** The disk has died: ends the fibers, which would keep all memory of this life. */
+  /** Stops the fibers after a crash, because they would retain all memory of this run. */
   abandon(): void {
     this.#begin(Scope.close(this.#scope, Exit.void))
   }
 
-  /** Goes on beside what follows, until the stop at most. */
+  /** Runs an effect in the background, at most until the stop. */
   fork(effect: Effect.Effect<unknown, unknown>): void {
     const watched = Effect.onError(effect, (cause) =>
       Cause.hasInterruptsOnly(cause) ? Effect.void : Effect.logError(cause)
@@ -82,7 +83,7 @@ export class StorageProcess {
     return exit.value
   }
 
-  /** Throws when the disk has died. */
+  /** Waits until `holds` returns true. Throws if the process has crashed. */
   async until(what: string, holds: () => boolean): Promise<void> {
     for (let turn = 0; turn < TURNS_MAX; turn++) {
       const isDone = this.#disk.alive && holds()

@@ -2,13 +2,13 @@ import { expect, it } from "vitest"
 import { parseSteps, showSteps, simulate, stepsOf } from "./StorageSimulation.ts"
 
 it.each(Array.from({ length: 20 }, (_, i) => i + 1))(
-  "the log is that of the model in all lives of seed %i",
+  "the log matches the model across all restarts of seed %i",
   async (seed) => {
     expect(await simulate(seed), `npm run simulate:storage -- --seed ${seed} --shrink`).toBeUndefined()
   }
 )
 
-it("a history that is written down is the same again, to the last operation of the disk", async () => {
+it("a recorded history replays identically, down to each disk operation", async () => {
   const told = async (steps = stepsOf(3)) => {
     const lines: Array<string> = []
     const note = (line: string) => void lines.push(line)
@@ -20,7 +20,7 @@ it("a history that is written down is the same again, to the last operation of t
   expect(await told(parseSteps(showSteps(stepsOf(3))))).toEqual(first)
 })
 
-it("a file that is deleted while the settler syncs others is not missed", async () => {
+it("a file that is deleted while the flusher syncs others causes no error", async () => {
   const steps =
     "compact:819 small:9 commit:727 commit:421 crash:587 others:345 crash:966 others:736 large:168 large:82 commit:646 crash:293 " +
     "others:842 settle:613 stop:744 look:678 small:263 settle:192 cut:295 settle:649 small:418 large:44 start:155 others:706"

@@ -1,6 +1,6 @@
 /**
- * A history of one replica's storage, drawn from a seed: steps of `StorageLife`, and between them stops and crashes. Each step has a
- * seed of its own, so that a history which fails can be made shorter by leaving steps out.
+ * A history of one replica's storage, drawn from a seed: steps of `StorageLife`, with stops and crashes between them.
+ * Each step has its own seed, so that a failing history can be shrunk by dropping steps.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { SETTINGS } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
@@ -11,7 +11,7 @@ import { StorageProcess } from "./StorageProcess.ts"
 
 const STEPS = 90
 const ALWAYS = { small: 6, commit: 4, flush: 1, wait: 1, look: 1, crash: 3 }
-/** A history has some of these, so that they meet more often than where all are drawn from. */
+/** Each history uses only some of these steps, so that they interact more often than if all were used. */
 const SOMETIMES = {
   large: 4,
   epoch: 1,
@@ -54,7 +54,7 @@ export interface Watch {
   readonly disk?: (line: string) => void
 }
 
-/** Answers what went wrong, or nothing. */
+/** Runs a history. Returns the failure, or undefined. */
 export const simulate = async (seed: number, steps = stepsOf(seed), watch: Watch = {}): Promise<string | undefined> => {
   const random = new Prng(seed)
   const history: History = {
@@ -85,7 +85,7 @@ export const simulate = async (seed: number, steps = stepsOf(seed), watch: Watch
   }
 }
 
-/** Now and then a sync is overtaken by a whole settle. */
+/** Returns the ticks that an operation takes. Occasionally a sync is slow enough for a whole flush to overtake it. */
 const turnsOf = (operation: string, isSlow: boolean, random: Prng): number => {
   if (operation !== "datasync" && operation !== "syncDirectory") return 0
   return random.below(isSlow ? 80 : random.pick([3, 3, 3, 30]))
@@ -94,7 +94,9 @@ const turnsOf = (operation: string, isSlow: boolean, random: Prng): number => {
 const afterTurns = (turns: number, done: () => void): void =>
   void setImmediate(() => (turns > 0 ? afterTurns(turns - 1, done) : done()))
 
-/** One process, until it stops or crashes. Answers the disk that it leaves; nothing when the history is over. */
+/**
+ * Runs one process until it stops or crashes. Returns the disk that it leaves, or undefined when the history is over.
+ */
 const live = async (history: History, disk: SimulatedDisk, steps: Array<Step>, watch: Watch) => {
   const process = new StorageProcess(disk)
   let life: StorageLife | undefined
@@ -119,7 +121,7 @@ const live = async (history: History, disk: SimulatedDisk, steps: Array<Step>, w
     if (doom !== undefined && doom.operations-- === 0) end(doom.random)
   }
   try {
-    // A start is no safer than any other time.
+    // A crash can also happen during startup.
     if (steps[0]?.[0] === "crash") crashSoon(new Prng(steps.shift()![1]))
     const begun = new StorageLife(history, process, await process.start())
     await begun.begin()
@@ -138,7 +140,7 @@ const live = async (history: History, disk: SimulatedDisk, steps: Array<Step>, w
     if (disk.alive) await life.look()
     if (disk.alive && doom !== undefined) end(doom.random)
   } catch (error) {
-    // What a process does after its end is of no account.
+    // Errors after the crash do not matter.
     if (disk.alive) throw error
   } finally {
     if (disk.alive) disk.crash("killed", 0)
@@ -150,7 +152,7 @@ const live = async (history: History, disk: SimulatedDisk, steps: Array<Step>, w
 /** The kind of a failure: its first words without their numbers. */
 export const kindOf = (failure: string): string => failure.replace(/-?\d+/g, "N").slice(0, 28)
 
-/** Leaves out steps for as long as it fails in the same way. */
+/** Drops steps as long as the history still fails in the same way. */
 export const shrink = async (seed: number, steps: ReadonlyArray<Step>, failure: string) => {
   let shortest = steps
   for (const length of [32, 16, 8, 4, 2, 1, 2, 1, 1]) {

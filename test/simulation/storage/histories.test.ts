@@ -1,4 +1,7 @@
-/** Short histories in which files are ahead of the write-ahead log, or a log follows another under the same name. */
+/**
+ * Short histories in which segment files are ahead of the write-ahead log, or one log succeeds another under the same
+ * name.
+ */
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
@@ -68,7 +71,7 @@ class Replica {
 
   async settled(...batches: ReadonlyArray<Uint8Array>) {
     await this.put(...batches)
-    await this.process.run("a settle", this.layers.settler.settleNow(this.store))
+    await this.process.run("a flush to segment files", this.layers.settler.settleNow(this.store))
   }
 
   compaction() {
@@ -82,7 +85,9 @@ class Replica {
     return this.process.until("some turns", () => left-- === 0)
   }
 
-  /** Syncs of such files that begin from now on end when they are called. */
+  /**
+   * Holds back future syncs of files with this suffix. Each completes when its function in the returned list is called.
+   */
   hold(suffix: string): Array<() => void> {
     const { disk } = this
     const later = this.usually
@@ -120,7 +125,7 @@ class Replica {
     return Array.from(this.store.producers.entries(), ({ producerId }) => producerId).sort()
   }
 
-  /** What a reader of committed records is given. */
+  /** Returns the names of the records that a read_committed consumer gets. */
   async names() {
     const { store } = this
     const bytes = await this.process.run("a read", readAll(store, store.logStartOffset, store.logEndOffset, 1e6))
@@ -138,7 +143,7 @@ const expectNewLog = async (replica: Replica): Promise<void> => {
 }
 
 describe("a replica that leaves the node", () => {
-  it("has left after a crash that took the note of it, and not the end of its files", async () => {
+  it("stays removed after a crash that lost the WAL record of its removal but not the removal of its files", async () => {
     const replica = await Replica.on()
     await replica.settled(record("a"))
     await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
@@ -150,7 +155,7 @@ describe("a replica that leaves the node", () => {
   })
 
   it.each([true, false])(
-    "leaves nothing to its next log after a crash that took the end of its files (noted: %s)",
+    "leaves nothing to its next log after a crash that undid the removal of its files (recorded: %s)",
     async (noted) => {
       const replica = await Replica.on()
       await replica.settled(record("old"), record("older"))
@@ -172,7 +177,7 @@ describe("a replica that leaves the node", () => {
     }
   )
 
-  it("leaves nothing to its next log after a crash that took the note of it, and not a checkpoint", async () => {
+  it("leaves nothing to its next log after a crash that lost the WAL record of its removal but not a checkpoint", async () => {
     const replica = await Replica.on()
     await replica.put(record("old"), record("older"))
     replica.layers.stores.drop(replica.store, 2)
@@ -182,7 +187,7 @@ describe("a replica that leaves the node", () => {
     await expectNewLog(next)
   })
 
-  it("leaves nothing to a next log that a checkpoint knows of before either is noted", async () => {
+  it("leaves nothing to a next log that is checkpointed before either is recorded in the WAL", async () => {
     const replica = await Replica.on()
     await replica.put(record("old"), record("older"))
     replica.layers.stores.drop(replica.store, 2)
@@ -193,7 +198,7 @@ describe("a replica that leaves the node", () => {
     await expectNewLog(next)
   })
 
-  it("leaves nothing to its next log where a start had no room to note it, and says so", async () => {
+  it("leaves nothing to its next log if a start had no space to record the removal, and reports that", async () => {
     const replica = await Replica.on()
     await replica.settled(record("old"), record("older"))
     await replica.put(record("oldest"))
@@ -213,7 +218,7 @@ describe("a replica that leaves the node", () => {
     expect(next.store.promised).toBe(7)
   })
 
-  it("puts nothing among the files of its next log by a write that had waited for room", async () => {
+  it("adds nothing to its next log's files through a write that was waiting for space", async () => {
     const replica = await Replica.on()
     const large = () => record("old", {}, PLACED_BYTES_MIN)
     await replica.put(large())
@@ -228,7 +233,7 @@ describe("a replica that leaves the node", () => {
     await expectNewLog(replica)
   })
 
-  it("loses no file of its next log to a removal that waited for the former one", async () => {
+  it("loses no file of its next log to a pending removal for the old log", async () => {
     const replica = await Replica.on()
     await replica.settled(record("old"))
     replica.store.startAt(1)
@@ -239,7 +244,7 @@ describe("a replica that leaves the node", () => {
     expect(await replica.names()).toEqual(["new"])
   })
 
-  it("loses none to a settle of the former one, and nothing is reported", async () => {
+  it("loses no file to a flush of the old log, and reports nothing", async () => {
     const replica = await Replica.on()
     await replica.put(record("old"))
     const held = replica.hold(".log")
@@ -254,15 +259,15 @@ describe("a replica that leaves the node", () => {
   })
 })
 
-describe("what a leader gives of producers to a log that begins anew", () => {
-  it("is there after a crash, also as the first thing in a data directory", async () => {
+describe("the producer state that a leader sends to a reset log", () => {
+  it("survives a crash, even as the first write to a data directory", async () => {
     const replica = await Replica.on()
     replica.beginAnew(5, 8)
     await replica.put()
     expect((await replica.crashed()).producers).toEqual([8])
   })
 
-  it("does not take the place of the only snapshot that is durable", async () => {
+  it("does not replace the only durable snapshot", async () => {
     const replica = await Replica.on()
     replica.beginAnew(5, 8)
     const unsynced = await replica.process.run("a snapshot", writeSnapshot(replica.store))
@@ -271,7 +276,7 @@ describe("what a leader gives of producers to a log that begins anew", () => {
     expect((await replica.crashed()).producers).toEqual([8])
   })
 
-  it("outlives a kill in one snapshot and a power cut in the next", async () => {
+  it("survives a kill during one snapshot and a power failure during the next", async () => {
     for (let seed = 1; seed <= 40; seed++) {
       const replica = await Replica.on()
       replica.beginAnew(5, 8)
@@ -284,7 +289,7 @@ describe("what a leader gives of producers to a log that begins anew", () => {
     }
   })
 
-  it("is not taken for that of the old log, which a crash has brought back", async () => {
+  it("is not mistaken for the state of the old log, which a crash has brought back", async () => {
     const replica = await Replica.on()
     await replica.settled(record("a", by(7)))
     replica.beginAnew(5, 8)
@@ -293,7 +298,7 @@ describe("what a leader gives of producers to a log that begins anew", () => {
   })
 })
 
-it("a replica that restarts while it is being added keeps what it had, also over the next crash", async () => {
+it("a replica that restarts while it is being added keeps its records, even through the next crash", async () => {
   const replica = await Replica.on()
   await replica.settled(record("a"))
   await replica.put(record("b"))
@@ -304,7 +309,7 @@ it("a replica that restarts while it is being added keeps what it had, also over
 })
 
 describe("aborted transactions", () => {
-  it("stay hidden where a crash takes back the deletion of their records", async () => {
+  it("stay hidden if a crash undoes the deletion of their records", async () => {
     const replica = await Replica.on()
     await replica.put(record("aborted", by(7, 0, true)), marker(7, false), record("b"))
     replica.store.startAt(2)
@@ -325,8 +330,8 @@ describe("aborted transactions", () => {
   })
 })
 
-describe("a cut", () => {
-  it("reaches no file before its note is durable, also one that comes while the settler waits for another", async () => {
+describe("a truncation", () => {
+  it("reaches no file before its WAL record is durable, even if the flusher is waiting for another truncation", async () => {
     const replica = await Replica.on()
     await replica.settled(record("a"), record("b"), record("c"))
     await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
@@ -341,7 +346,7 @@ describe("a cut", () => {
     expect(replica.disk.counts.get("truncate")).toBe(truncations)
   })
 
-  it("of all of a file that was cut before leaves nothing to sync", async () => {
+  it("of a whole file that was truncated before leaves nothing to sync", async () => {
     const replica = await Replica.on()
     await replica.settled(record("a"), record("b"))
     replica.store.truncateTo(1)
@@ -350,7 +355,7 @@ describe("a cut", () => {
     await expect(replica.process.stop()).resolves.toBeUndefined()
   })
 
-  it("keeps what deleted records have told of producers, wherever a crash meets it", async () => {
+  it("keeps the producer state of deleted records, wherever a crash interrupts it", async () => {
     for (let operations = 0; operations < 5; operations++) {
       const replica = await Replica.on()
       replica.beginAnew(5, 8)
@@ -365,7 +370,7 @@ describe("a cut", () => {
     }
   })
 
-  it("of more batches than are remembered keeps what a deleted marker has told", async () => {
+  it("of more batches than are remembered keeps the state from a deleted transaction marker", async () => {
     const replica = await Replica.on()
     await replica.put(marker(7, true), ...Array.from({ length: 6 }, (_, i) => record("a", by(7, i, true))))
     replica.store.startAt(1)
@@ -375,7 +380,7 @@ describe("a cut", () => {
   })
 })
 
-it("what others have committed is not settled before this disk has it: nothing would say where the files end", async () => {
+it("records committed by other replicas are not flushed before this WAL has them, or the files' end would be unknown", async () => {
   const replica = await Replica.on()
   await replica.settled(record("a"))
   const written: Array<string> = []
@@ -402,7 +407,7 @@ it("a segment of the write-ahead log stays until the deletion of its records is 
   expect(settler.stats.segments).toBe(0)
 })
 
-it("a torn file of records that have been deleted since is no damage, and goes", async () => {
+it("a torn file whose records have since been deleted is not damage, and is removed", async () => {
   const replica = await Replica.on()
   await replica.put(record("a"))
   const held = replica.hold(".log")
@@ -417,7 +422,7 @@ it("a torn file of records that have been deleted since is no damage, and goes",
   expect(next.disk.service.exists(path)).toBe(false)
 })
 
-it("a batch that was carried forward and then settled by itself does not cost those that follow it in files", async () => {
+it("a batch that was relocated and then flushed alone does not lose the batches after it", async () => {
   const replica = await Replica.on(new SimulatedDisk(1), false)
   const { wal, settler } = replica.layers
   const other = openStream(replica.layers, 2)
@@ -432,7 +437,7 @@ it("a batch that was carried forward and then settled by itself does not cost th
   await replica.put(record("b", {}, 9000), record("c", {}, 9000))
   await fill(1)
   await replica.put()
-  // Between the two segments: the copy of the first batch lies in the third.
+  // Runs between the two segments, when the copy of the first batch is in the third.
   settler.dependent("a request", () => Effect.sync(() => replica.process.fork(settler.settleNow(replica.store, 1))))
   settler.begin()
   await replica.process.run("settling", settler.idle)
@@ -441,7 +446,7 @@ it("a batch that was carried forward and then settled by itself does not cost th
   expect(await (await replica.crashed()).names()).toEqual(["a", "b", "c", "d"])
 })
 
-it.each(["deletion", "cut"])("compaction gives way to a %s at any moment, and goes on afterwards", async (change) => {
+it.each(["deletion", "cut"])("compaction yields to a %s at any moment, and continues afterward", async (change) => {
   for (let turns = 0; turns < 24; turns++) {
     const replica = await Replica.on()
     await replica.settled(record("a"), record("k1"), record("k2"))
@@ -458,7 +463,7 @@ it.each(["deletion", "cut"])("compaction gives way to a %s at any moment, and go
   }
 })
 
-it("a file of an unfinished settle that a power cut brings back after a clean stop becomes no part of the log", async () => {
+it("a file of an unfinished flush that a power failure brings back after a clean stop does not become part of the log", async () => {
   const replica = await Replica.on()
   await replica.settled(record("a"))
   const { directory } = replica.store.segments

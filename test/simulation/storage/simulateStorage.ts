@@ -1,4 +1,7 @@
-/** `npm run simulate:storage`: many seeds, or one with its history. `docs/internals/simulation.md` has the options. */
+/**
+ * `npm run simulate:storage`: runs many seeds, or one seed with its history. `docs/internals/simulation.md` lists the
+ * options.
+ */
 import { parseArgs } from "node:util"
 import { parseSteps, showSteps, shrink, simulate, stepsOf } from "./StorageSimulation.ts"
 

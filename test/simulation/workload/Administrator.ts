@@ -1,7 +1,7 @@
 /**
- * The operator of the cluster. Makes the topics that clients produce to, and as often as the options say changes what a running
- * cluster can be changed in: topics made anew, min.insync.replicas, reassignments, preferred leaders, members of the metadata
- * quorum and its leader. It takes no care whether the moment is good.
+ * The cluster's administrator. It creates the topics that clients produce to and, as often as the options say,
+ * recreates topics, changes min.insync.replicas, reassigns partitions, elects preferred leaders, and changes the
+ * metadata quorum's members and leader. It does not wait for a good moment.
  */
 import { type Configuration, type Member, sameMember } from "../../../packages/core/src/raft/Entry.ts"
 import type { ClusterView } from "../check/Checker.ts"
@@ -15,9 +15,9 @@ export class Administrator {
   readonly #at: Connection
   readonly #topics: TopicOperations
   readonly #names: ReadonlyArray<string>
-  /** Ids of topics that are not to be seen again. */
+  /** The ids of deleted topics. */
   readonly #deleted = new Set<string>()
-  /** The nodes' present directories, which an operator can see on their disks. */
+  /** Provides the nodes' current directory ids, which an operator can read from their disks. */
   readonly #view: ClusterView
 
   constructor(connection: Connection, names: ReadonlyArray<string>, view: ClusterView) {
@@ -42,8 +42,8 @@ export class Administrator {
   // --- topics
 
   /**
-   * Until it is there, even when the workload has stopped: nodes register one by one, answers get lost, and a cluster that has
-   * come to rest has the topics that it was asked for. A picture that shows a deleted topic is an old one.
+   * Retries until the topic exists, even after the workload has stopped: nodes register one by one, responses get lost,
+   * and a converged cluster must have the requested topics. An image that shows a deleted topic is stale.
    */
   #make(name: string): void {
     const at = this.#at
@@ -106,7 +106,10 @@ export class Administrator {
     })
   }
 
-  /** Mostly as many as before, now and then one more or fewer (rule 17), but never fewer than the topic needs to commit. */
+  /**
+   * Returns the target number of replicas: usually unchanged, sometimes one more or fewer (rule 17), but never fewer
+   * than the topic needs to commit.
+   */
   #replicaCount({ topic }: Place): number {
     const { options, random, nodes } = this.#at
     const { replicationFactor } = options
@@ -141,7 +144,7 @@ export class Administrator {
     })
   }
 
-  /** Rather heals what it has broken before than breaks more. */
+  /** Returns the next membership change, preferring to repair an earlier change over making a new one. */
   #membershipOrder({ voters, learners }: Configuration): OperatorOrder | undefined {
     const { random, nodes, options } = this.#at
     const isMember = (member: Member) => [...voters, ...learners].some((other) => sameMember(other, member))

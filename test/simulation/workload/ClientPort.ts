@@ -1,11 +1,11 @@
 /**
- * What a virtual client may ask of a simulated node: the clients' whole view of the cluster.
+ * The requests that a virtual client can send to a simulated node, which are its only view of the cluster.
  *
- * `ask` is a request on a connection: it is handled at most once and answered at most once, later or never (a lost request, a
- * lost answer and a node that died look alike). Requests of one client to one node need not keep their order. Nothing is
- * retried below this port. An answer names its error as Kafka does; `NONE` is success.
+ * `ask` sends a request on a connection. It is handled at most once and gets at most one response, later or never: a
+ * lost request, a lost response and a dead node look alike. Requests from one client to one node may be reordered.
+ * Nothing is retried below this port. Responses use Kafka's error names, and `NONE` is success.
  *
- * The clients draw every id (topics, commands, producers, records) themselves, so that the nodes need no chance for them.
+ * The clients generate every id (topics, commands, producers, records), so that the nodes need no randomness for them.
  */
 import type { Command } from "../../../packages/core/src/metadata/Command.ts"
 import type { CommandResult, MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
@@ -17,7 +17,10 @@ import type { SimBatch } from "../World.ts"
 export type { OperatorOrder }
 export type ErrorName = keyof typeof ErrorCode
 
-/** Only the leader takes it. `acks` 0 is never answered; 1: durable at the leader; -1: below the high watermark. */
+/**
+ * Accepted only by the leader. `acks` 0 gets no response, 1 waits until the batch is durable on the leader, and -1
+ * until it is below the high watermark.
+ */
 export interface ProduceRequest {
   readonly _tag: "Produce"
   readonly topicId: string
@@ -28,9 +31,9 @@ export interface ProduceRequest {
 }
 
 /**
- * Only the leader serves it, below its high watermark and at once (no parking): whole batches, the first of which holds
- * `offset`, about `bytesMax` of them but one at least when `offset` lies below the high watermark. An empty answer says that
- * `offset` is at or beyond the high watermark.
+ * Served only by the leader, immediately and below its high watermark. Returns about `bytesMax` of whole batches, the
+ * first of which contains `offset`, and at least one if `offset` is below the high watermark. An empty response means
+ * that `offset` is at or beyond the high watermark.
  */
 export interface FetchRequest {
   readonly _tag: "Fetch"
@@ -40,25 +43,25 @@ export interface FetchRequest {
   readonly bytesMax: number
 }
 
-/** A linearizable read of one topic by its name (ReadIndex, or the lease where it is on), at any node. */
+/** A linearizable read of one topic by name, at any node. It uses ReadIndex, or the lease if enabled. */
 export interface ReadTopicRequest {
   readonly _tag: "ReadTopic"
   readonly name: string
 }
 
-/** Any node takes it and sees that it gets to the controller. Retries carry the same `command.commandId`. */
+/** Accepted by any node, which forwards it to the controller. Retries carry the same `command.commandId`. */
 export interface ProposeRequest {
   readonly _tag: "Propose"
   readonly command: Command
 }
 
-/** Any node takes it and passes it to the controller, or to the Raft leader, which may refuse it. */
+/** Accepted by any node, which forwards it to the controller or the Raft leader. It may be rejected there. */
 export interface OperatorRequest {
   readonly _tag: "Operator"
   readonly order: OperatorOrder
 }
 
-/** What this node itself knows at the moment: perhaps stale, never waited for. */
+/** Returns the node's own current view immediately. It may be stale. */
 export interface WhereRequest {
   readonly _tag: "Where"
 }
@@ -75,9 +78,9 @@ export type ClientAnswer =
   | {
       readonly _tag: "Produce"
       readonly error: ErrorName
-      /** -1 with an error. For a duplicate: where the original lies. */
+      /** -1 after an error. For a duplicate, the offset of the original. */
       readonly baseOffset: number
-      /** Epoch in which the answering leader leads; -1 with an error. */
+      /** The responding leader's epoch, or -1 after an error. */
       readonly epoch: number
     }
   | {
@@ -94,11 +97,11 @@ export type ClientAnswer =
       readonly minInSync: string | null
     }
   /**
-   * `NONE`: the command (or an earlier one with its id) was applied, and this is its result, which may be `Rejected`. With an
-   * error nothing is said: it may have been applied, or may still be.
+   * With `NONE`, the command (or an earlier one with its id) was applied, and this is its result, which may be
+   * `Rejected`. After an error the outcome is unknown: it may have been applied, or may still be.
    */
   | { readonly _tag: "Propose"; readonly error: ErrorName; readonly result: CommandResult | undefined }
-  /** `NONE`: begun, not finished. */
+  /** `NONE` means that the operation has started, not that it has finished. */
   | { readonly _tag: "Operator"; readonly error: ErrorName }
   | {
       readonly _tag: "Where"
@@ -110,6 +113,6 @@ export type ClientAnswer =
 export interface ClientPort {
   /** Ids of all nodes, up or down, in order. */
   readonly nodes: ReadonlyArray<number>
-  /** `client` numbers the asker: one connection a client and node. */
+  /** Sends a request. There is one connection per `client` and node. */
   readonly ask: (client: number, node: number, request: ClientRequest, onAnswer: (answer: ClientAnswer) => void) => void
 }

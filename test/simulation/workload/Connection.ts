@@ -1,6 +1,6 @@
 /**
- * What every virtual client has: a number, chances of its own, requests with a timeout, and a picture of the cluster as some
- * node last described it. An answer that comes after the timeout is not heard.
+ * The base of every virtual client: a number, its own random stream, requests with a timeout, and the metadata image
+ * that it last received. A response that arrives after the timeout is ignored.
  */
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
@@ -8,7 +8,7 @@ import type { Options } from "../kernel/Options.ts"
 import type { World } from "../World.ts"
 import type { ClientAnswer, ClientPort, ClientRequest } from "./ClientPort.ts"
 
-/** What the clients need of the options; the kernel draws them. */
+/** The options that affect the clients. */
 export type WorkloadOptions = Pick<
   Options,
   | "voters"
@@ -38,7 +38,7 @@ export type WorkloadOptions = Pick<
 >
 
 export interface ClientWorld extends World {
-  /** A generator of its own for one client: what others draw does not shift it. */
+  /** Returns an independent generator for one client, which other draws do not shift. */
   stream(name: string): Prng
 }
 
@@ -54,7 +54,7 @@ export class Connection {
   readonly world: ClientWorld
   readonly options: WorkloadOptions
   readonly random: Prng
-  /** No new operations; those under way come to an end. */
+  /** Whether new operations are disabled. Those in progress still finish. */
   stopped = false
   image: MetadataImage | undefined
   readonly #port: ClientPort
@@ -75,7 +75,7 @@ export class Connection {
     return this.random.pick(this.#port.nodes)
   }
 
-  /** `onAnswer` is called once, with undefined when the time is over. */
+  /** Sends a request. `onAnswer` is called once, with undefined after a timeout. */
   ask<Request extends ClientRequest>(
     node: number,
     request: Request,
@@ -94,12 +94,12 @@ export class Connection {
     })
   }
 
-  /** Sends what is never answered. */
+  /** Sends a request that gets no response. */
   tell(node: number, request: ClientRequest): void {
     this.#port.ask(this.client, node, request, () => {})
   }
 
-  /** Asks any node for its picture of the cluster, which may be older than the one before. */
+  /** Fetches the image of a random node, which may be older than the previous image. */
   refresh(done: () => void): void {
     this.ask(this.anyNode(), { _tag: "Where" }, (answer) => {
       if (answer !== undefined) this.image = answer.image
@@ -118,16 +118,16 @@ export class Connection {
     })
   }
 
-  /** A partition of the last picture; undefined when it shows none. */
+  /** Returns a random partition of the last image, or undefined if it has none. */
   anyPartition(): Place | undefined {
-    // The image lists topics in no order that a seed would fix.
+    // The order of the image's topics does not depend on the seed alone, so sort them.
     const topics = [...(this.image?.topics() ?? [])].sort((a, b) => (a.name < b.name ? -1 : 1))
     if (topics.length === 0) return undefined
     const topic = this.random.pick(topics)
     return { topic, partition: this.random.pick(topic.partitions) }
   }
 
-  /** Who leads a partition, by the last picture; any node when that shows nobody. */
+  /** Returns the partition's leader according to the last image, or a random node if there is none. */
   leaderOf(topicId: string, partition: number): number {
     const leader = this.image?.topicById(topicId)?.partitions[partition]?.leader ?? -1
     return leader >= 0 ? leader : this.anyNode()

@@ -1,6 +1,6 @@
 /**
- * A client of the metadata: creates, deletes, changes and reads a few topics whose names it shares with its like, so that their
- * operations meet.
+ * A metadata client that creates, deletes, changes and reads a few topics. All metadata clients use the same names, so
+ * that their operations conflict.
  */
 import type { Connection } from "./Connection.ts"
 import { TopicOperations } from "./TopicOperations.ts"
@@ -8,7 +8,7 @@ import { TopicOperations } from "./TopicOperations.ts"
 /** Few, so that operations on one key overlap; each is a partition more for every node. */
 const NAMES = ["m0", "m1"]
 const PRODUCER_ID_BLOCK = 10
-/** Operations under way at once: each more makes the history harder to judge. */
+/** The limit on concurrent operations, because each one makes the history harder to check. */
 const IN_FLIGHT_MAX = 3
 
 export class MetadataClient {

@@ -1,11 +1,11 @@
 /**
- * A client that produces. It picks a partition each time, sends to the leader that its picture of the cluster names, and says
- * what became of it.
+ * A producer. It picks a partition for each batch, sends it to the leader in its metadata image, and reports the
+ * outcome.
  *
- * Not idempotent: each batch is sent once, whatever happens to it. Idempotent (acks=all): a batch is sent again with the same
- * sequence until it is acknowledged or given up, up to five are in flight a partition (one until the first is acknowledged, since
- * a broker that knows nothing of a producer takes any sequence as its first), and after a batch was given up the producer goes
- * on in its next epoch, from sequence 0.
+ * A non-idempotent producer sends each batch once. An idempotent producer (acks=all) retries a batch with the same
+ * sequence until it is acknowledged or abandoned. It has up to five batches in flight per partition, but only one until
+ * the first is acknowledged, because a broker accepts any first sequence from an unknown producer. After abandoning a
+ * batch, it continues in its next epoch from sequence 0.
  */
 import { hashText } from "../kernel/Streams.ts"
 import type { SimBatch } from "../World.ts"
@@ -14,7 +14,7 @@ import type { Connection } from "./Connection.ts"
 
 const IN_FLIGHT_MAX = 5
 const GIVE_UP_MS = 4_000
-/** Producer ids of one client: fewer partitions than this are produced to by it in a run. */
+/** The producer ids reserved per client, which produces to fewer partitions than this in a run. */
 const IDS_A_CLIENT = 10_000
 
 interface InFlight {
@@ -153,7 +153,7 @@ export class Producer {
     const request = this.#request(lane, entry.batch)
     const first = lane.inFlight[0] === entry
     this.#at.ask(node, request, (answer) => {
-      // Given up meanwhile, together with one that was sent before it.
+      // The batch was abandoned meanwhile, together with an earlier one.
       if (!lane.inFlight.includes(entry)) return
       const error = answer?.error ?? "no answer"
       if (answer?.error === "NONE") {
@@ -161,7 +161,7 @@ export class Producer {
         lane.established = true
         return this.#acked(request, node, answer.baseOffset, answer.epoch)
       }
-      // Nothing before it was missing when it went out, so nothing will fill the gap that the broker sees.
+      // No earlier batch was outstanding when it was sent, so nothing will fill the gap that the broker sees.
       const gap = error === "OUT_OF_ORDER_SEQUENCE_NUMBER" && first
       const old = this.#at.world.nowMs() - entry.sentMs > GIVE_UP_MS
       if (gap || old || error === "INVALID_PRODUCER_EPOCH") return this.#giveUp(lane, error)
@@ -175,7 +175,7 @@ export class Producer {
     world.after(5 + 60 * random.fraction(), "client retries", () => this.#at.refresh(() => this.#send(lane, entry)))
   }
 
-  /** What is in flight has an unknown fate; the next epoch fences it off. */
+  /** Abandons the batches in flight. Their outcome is unknown, and the next epoch fences them. */
   #giveUp(lane: Lane, reason: string): void {
     for (const { batch } of lane.inFlight) this.#failed(batch, reason)
     lane.inFlight = []

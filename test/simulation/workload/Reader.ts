@@ -1,4 +1,4 @@
-/** A client that reads: each time from one partition, where it left off or from the beginning again, mostly at the leader. */
+/** A consumer. Each fetch reads one partition, from its last position or from the start, usually at the leader. */
 import type { Connection } from "./Connection.ts"
 
 const BYTES_MAX = 2_000
@@ -27,7 +27,8 @@ export class Reader {
     at.ask(node, { _tag: "Fetch", topicId, partition, offset, bytesMax: BYTES_MAX }, (answer) => {
       if (answer === undefined) return
       at.world.cover(`client.fetch ${answer.error}`)
-      // Below the log start, or beyond the end after an unclean election: on from somewhere near.
+      // The offset is below the log start, or beyond the end after an unclean election, so continue from a nearby
+      // offset.
       if (answer.error === "OFFSET_OUT_OF_RANGE") this.#positions.set(key, at.random.below(offset + SKIP_MAX))
       if (answer.error !== "NONE") return at.refresh(() => {})
       const { client } = at

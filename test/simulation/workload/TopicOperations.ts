@@ -1,8 +1,8 @@
 /**
- * Operations on the metadata as one client makes them, each with its observation of call and answer. A write is proposed again
- * with the same command id, at another node, until it is answered or given up; then its outcome is unknown.
+ * One client's metadata operations, each with observations of its call and response. A write is retried at another node
+ * with the same command id until it gets a response or is abandoned, in which case its outcome is unknown.
  *
- * Values are texts: a topic is `<topic id> <min.insync.replicas or ->` under its name (see `check/TopicRegister`).
+ * Values are strings: under its name, a topic is `<topic id> <min.insync.replicas or ->` (see `check/TopicRegister`).
  */
 import { uuidFromBytes } from "../../../packages/core/src/base/Uuid.ts"
 import { type Command, ConfigOp, ConfigResource } from "../../../packages/core/src/metadata/Command.ts"
@@ -27,14 +27,14 @@ export interface NewTopic {
 export class TopicOperations {
   readonly #at: Connection
   #operations = 0
-  /** Begun and not ended. */
+  /** The number of operations in progress. */
   pending = 0
 
   constructor(connection: Connection) {
     this.#at = connection
   }
 
-  /** False: `image` shows too few nodes for it, or none that lives. */
+  /** Creates a topic. Returns false if `image` has too few nodes for it, or no live node. */
   create(topic: NewTopic, image: MetadataImage, done: (outcome: Outcome) => void): boolean {
     const brokers = [...image.brokers.values()]
     if (brokers.length < topic.replicationFactor || brokers.every(({ fenced }) => fenced)) return false

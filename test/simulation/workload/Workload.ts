@@ -1,7 +1,7 @@
 /**
- * All virtual clients of a run: producers, readers, metadata clients and the administrator, as many and as busy as the options
- * say. Each draws from a stream of its own. `stop` ends new operations; those under way are tried to their end, so that what a
- * client was told last is known.
+ * All virtual clients of a run: producers, consumers, metadata clients and the administrator, as many and as busy as
+ * the options say. Each has its own random stream. `stop` prevents new operations, and those in progress run to
+ * completion, so that each client's last outcome is known.
  */
 import type { ClusterView } from "../check/Checker.ts"
 import { Administrator } from "./Administrator.ts"
@@ -13,14 +13,14 @@ import { Reader } from "./Reader.ts"
 
 export interface Workload {
   readonly stop: () => void
-  /** Operations that are not at their end: 0 a bounded time after `stop`. */
+  /** Returns the number of unfinished operations, which reaches 0 a bounded time after `stop`. */
   readonly pending: () => number
 }
 
 /** Client numbers begin above those of nodes. */
 const FIRST_CLIENT = 1_000
 
-/** Names of the topics that the administrator makes and sees to. */
+/** Returns the names of the topics that the administrator creates and maintains. */
 export const dataTopics = ({ topics }: Pick<WorkloadOptions, "topics">): ReadonlyArray<string> =>
   Array.from({ length: topics }, (_, i) => `t${i}`)
 

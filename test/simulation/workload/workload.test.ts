@@ -15,7 +15,7 @@ import { startWorkload } from "./Workload.ts"
 
 const NODES = [1, 2, 3]
 
-/** One broker without faults behind a line that loses requests and answers. */
+/** One fault-free broker behind a connection that loses requests and responses. */
 class Broker implements ClientPort {
   readonly nodes = NODES
   readonly logs = new Map<string, Array<SimBatch>>()
@@ -135,7 +135,7 @@ const only = <Tag extends Observation["_tag"]>(seen: ReadonlyArray<Observation>,
 const PRODUCE = { producers: 2, consumers: 1, metadataClients: 0, produceEveryMs: 5, produceTimeoutMs: 100 }
 
 describe("producers", () => {
-  it("settle every record, each sent under one name to one place", () => {
+  it("finish every record, and send each under a unique id", () => {
     const { seen, workload } = run(1, 0.1, { ...PRODUCE, idempotentShare: 0 })
     expect(workload.pending()).toBe(0)
     const ids = only(seen, "ProduceSent").flatMap((sent) => sent.ids)
@@ -143,7 +143,7 @@ describe("producers", () => {
     expect(new Set(ids).size).toBe(ids.length)
   })
 
-  it("idempotent: every batch once in the log, in sequence, wherever its answer got lost", () => {
+  it("idempotent: every batch is in the log once and in sequence, despite lost responses", () => {
     const { seen, broker, kernel } = run(2, 0.2, { ...PRODUCE, idempotentShare: 1 })
     const acked = only(seen, "ProduceAcked")
     expect(acked.length).toBeGreaterThan(100)
@@ -174,7 +174,7 @@ describe("producers", () => {
     expect(most).toBe(5)
   })
 
-  it("say all kinds of acks where the options ask for them", () => {
+  it("use every acks setting that the options enable", () => {
     const { seen } = run(4, 0, {
       ...PRODUCE,
       idempotentShare: 0,
@@ -188,7 +188,7 @@ describe("producers", () => {
 })
 
 describe("readers", () => {
-  it("read on from where they were", () => {
+  it("continue from their last position", () => {
     const { seen } = run(5, 0, { ...PRODUCE, fetchEveryMs: 5 })
     const fetched = only(seen, "Fetched")
     expect(fetched.some(({ offset }) => offset > 0)).toBe(true)
@@ -208,7 +208,7 @@ describe("metadata clients and the administrator", () => {
     }
   }
 
-  it("answer for what they asked, as a register that loses nothing shows", () => {
+  it("produce a linearizable history against a correct register", () => {
     const { seen, kernel, workload } = run(6, 0.1, busy)
     expect(workload.pending()).toBe(0)
     const verdicts: Array<string> = []
@@ -226,7 +226,7 @@ describe("metadata clients and the administrator", () => {
     }
   })
 
-  it("leave the topics there that were asked for", () => {
+  it("leave the requested topics in place", () => {
     const { seen } = run(7, 0.2, busy)
     const created = new Map<string, number>()
     const calls = new Map(only(seen, "MetadataCall").map((call) => [`${call.client}/${call.operation}`, call]))

@@ -1,4 +1,4 @@
-/** A world in which some seeds fail, throw, end the process or never end: what a hunt must survive and name. */
+/** A simulation in which some seeds fail, throw, exit or hang, all of which a fuzz run must survive and report. */
 import { assert } from "../../../../packages/core/src/base/Assert.ts"
 import type { RunSimulation } from "../../kernel/RunResult.ts"
 

@@ -298,7 +298,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: responses from another disk count",
     rule: "rule 18",
-    what: "Replicas are compared by node, and a node places a replica whatever disk it was counted on.",
+    what: "Replicas are compared by node, and a node hosts a replica regardless of the disk that it was counted on.",
     file: `${REPLICATION}/Seat.ts`,
     find: "a.node === b.node && a.directoryId === b.directoryId",
     replace: "a.node === b.node",
@@ -315,7 +315,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
     name: "partition: a restarted process leads its old epoch",
     rule: "rule 19",
-    what: "A node leads whatever the image names it for, also what an earlier incarnation was elected for.",
+    what: "A node leads every partition that the image assigns to it, even if an earlier incarnation was elected.",
     file: `${REPLICATION}/Replica.ts`,
     find: "return votes && assignment.mayLead ? ",
     replace: "return votes ? ",
