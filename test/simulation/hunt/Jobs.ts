@@ -33,7 +33,7 @@ export const optionsOf = ({ seed, sets }: Job): Options => {
   return found.options
 }
 
-export const ASSERTION = "assertion: "
+const ASSERTION = "assertion: "
 
 export const runJob = (run: RunSimulation, job: Job, trace?: Trace | undefined): RunResult => {
   const options = optionsOf(job)
