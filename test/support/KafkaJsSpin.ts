@@ -10,6 +10,7 @@ const TIMES_MAX = 1_000
 export const kafkaJsSpinGuard = (): ((message: string) => void) => {
   let times = 0
   return (message) => {
-    if (message === SPINNING && ++times === TIMES_MAX) throw new Error("The fetchers of a stopped consumer kept running.")
+    if (message === SPINNING && ++times === TIMES_MAX)
+      throw new Error("The fetchers of a stopped consumer kept running.")
   }
 }

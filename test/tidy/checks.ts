@@ -128,7 +128,9 @@ export function purityProblems(sources: ReadonlyArray<Source>): Problems {
     }
     for (const mention of source.mentions) {
       if (!IMPURE_MENTIONS.test(mention.name)) continue
-      problems.push(`${where(source, mention.line)} uses ${mention.name}: core must take time and randomness as arguments.`)
+      problems.push(
+        `${where(source, mention.line)} uses ${mention.name}: core must take time and randomness as arguments.`
+      )
     }
   }
   return problems
@@ -158,10 +160,7 @@ export function runtimeProblems(sources: ReadonlyArray<Source>): Problems {
     .flatMap((source) =>
       source.mentions
         .filter(({ name }) => RUNTIME_MENTIONS.test(name))
-        .map(
-          ({ name, line }) =>
-            `${where(source, line)} uses ${name}: use Effect's services or server/src/io instead.`
-        )
+        .map(({ name, line }) => `${where(source, line)} uses ${name}: use Effect's services or server/src/io instead.`)
     )
 }
 
@@ -175,9 +174,7 @@ export function cliProblems(sources: ReadonlyArray<Source>): Problems {
       if (CLI_MAY_IMPORT.some((allowed) => within(target, allowed))) continue
       const entry = CLI_SERVER_ENTRY.get(source.path)
       if (entry !== undefined && (entry === found.kind || found.kind === "type")) continue
-      problems.push(
-        `${where(source, found.line)} imports ${target}: only serve and testing may load the broker.`
-      )
+      problems.push(`${where(source, found.line)} imports ${target}: only serve and testing may load the broker.`)
     }
   }
   return problems
@@ -186,9 +183,7 @@ export function cliProblems(sources: ReadonlyArray<Source>): Problems {
 export function sizeProblems(sources: ReadonlyArray<Source>): Problems {
   return sources
     .filter((source) => source.lines > LINES_MAX && !LONG_FILES.has(source.path))
-    .map(
-      (source) => `${source.path} has ${source.lines} lines, but the limit is ${LINES_MAX}. Split it.`
-    )
+    .map((source) => `${source.path} has ${source.lines} lines, but the limit is ${LINES_MAX}. Split it.`)
 }
 
 /** Splits a file name into words: `fetchHelper.test.ts` → fetch, helper, test. */

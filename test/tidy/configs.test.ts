@@ -55,7 +55,7 @@ const isRead = (kind: string, { name }: ConfigDefinition): boolean => {
 
 const saysSo = ({ documentation }: ConfigDefinition): boolean => documentation.startsWith(SAYS_SO)
 
-it("every config that is shown is read, or says why it is not", () => {
+it("every config that is shown is read, or documents why it is not", () => {
   const silent: Array<string> = []
   for (const [kind, definitions] of [
     ["broker", BROKER_CONFIGS],
@@ -70,14 +70,14 @@ it("every config that is shown is read, or says why it is not", () => {
   expect(silent, "implement these configs, or start their documentation with KEPT").toEqual([])
 })
 
-it("a config that says that it changes nothing is read by nobody", () => {
+it("no code reads a config that is documented as having no effect", () => {
   const read = [...BROKER_CONFIGS.values()].filter(
     (definition) => definition.documentation.startsWith(KEPT) && names.has(definition.name)
   )
   expect(read.map(({ name }) => name)).toEqual([])
 })
 
-it("sees a config that nobody reads", () => {
+it("detects a config that no code reads", () => {
   const nobody = { ...BROKER_CONFIGS.get("log.dirs")!, name: "nobody.reads.this", documentation: "Does wonders." }
   expect([isRead("broker", nobody), isRead("topic", nobody), saysSo(nobody)]).toEqual([false, false, false])
 })

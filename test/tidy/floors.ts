@@ -150,10 +150,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
     "packages/server/src/coordinator/TransactionEnrolment.ts",
     "the delay before a request to a remote coordinator is retried"
   ],
-  [
-    "packages/server/src/coordinator/TransactionEndings.ts",
-    "the delay before a partition without a leader is retried"
-  ],
+  ["packages/server/src/coordinator/TransactionEndings.ts", "the delay before a partition without a leader is retried"],
   ["packages/server/src/cluster/DamagedStart.ts", "the delay before the request to the cluster is retried"],
   ["packages/server/src/network/KafkaListener.ts", "the interval of the idle sweep"],
   ["packages/server/src/storage/cleaning/LogCleaner.ts", "the delay between rounds, and its I/O throttle"],

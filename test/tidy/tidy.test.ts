@@ -15,19 +15,19 @@ const messages = listFiles("packages/core/src/protocol/messages")
 const fixture = (path: string, text: string): ReadonlyArray<Source> => [sourceOf(path, text)]
 
 describe("the repository", () => {
-  it("keeps its layers", () => expect(Checks.layerProblems(product)).toEqual([]))
-  it("has no circles on a layer", () => expect(Checks.circleProblems(product)).toEqual([]))
+  it("respects its layers", () => expect(Checks.layerProblems(product)).toEqual([]))
+  it("has no import cycles within a layer", () => expect(Checks.circleProblems(product)).toEqual([]))
   it("keeps core pure", () => expect(Checks.purityProblems(product)).toEqual([]))
   it("imports Node in io and the command line only", () => expect(Checks.nodeProblems(product)).toEqual([]))
-  it("asks ports for time and chance", () => expect(Checks.runtimeProblems(product)).toEqual([]))
+  it("gets time and randomness through ports", () => expect(Checks.runtimeProblems(product)).toEqual([]))
   it("loads the broker on demand", () => expect(Checks.cliProblems(product)).toEqual([]))
   it("has no file that is too long", () => expect(Checks.sizeProblems(everything)).toEqual([]))
   it("has no function that is too long", () => expect(Checks.functionProblems(everything)).toEqual([]))
-  it("waits for events, not for time (R2)", () => expect(Checks.sleepProblems(product)).toEqual([]))
-  it("names files by what is inside", () => expect(Checks.nameProblems(paths)).toEqual([]))
-  it("names handlers as their messages", () => expect(Checks.handlerProblems(handlers, messages)).toEqual([]))
-  it("has no exception that nothing needs", () => expect(Checks.staleExceptions(everything)).toEqual([]))
-  it("is seen at all", () => {
+  it("waits for events, not for time", () => expect(Checks.sleepProblems(product)).toEqual([]))
+  it("names files after their content", () => expect(Checks.nameProblems(paths)).toEqual([]))
+  it("names handlers after their messages", () => expect(Checks.handlerProblems(handlers, messages)).toEqual([]))
+  it("has no unused exceptions", () => expect(Checks.staleExceptions(everything)).toEqual([]))
+  it("is actually scanned", () => {
     expect(product.length).toBeGreaterThan(50)
     expect(product.flatMap((source) => source.imports).length).toBeGreaterThan(200)
   })
@@ -43,11 +43,11 @@ describe("layers, on a deliberate violation", () => {
     ["another package", 'import { a } from "@chronik-effect/server/io/A.ts"'],
     ["a re-export", 'export * from "../metadata/A.ts"'],
     ["a dynamic import", 'export const load = () => import("../metadata/A.ts")']
-  ])("sees %s of a higher layer", (_name, text) => {
+  ])("detects %s from a higher layer", (_name, text) => {
     expect(Checks.layerProblems(fixture(LOW, text))).toEqual([expect.stringContaining("(layer 2) imports")])
   })
 
-  it("sees a computed import, a folder without a layer, and lets lower and own layers pass", () => {
+  it("detects a computed import, a folder without a layer, and lets lower and own layers pass", () => {
     expect(Checks.layerProblems(fixture(LOW, "export const load = (name: string) => import(name)"))).toHaveLength(1)
     expect(Checks.layerProblems(fixture("packages/core/src/attic/X.ts", ""))).toHaveLength(1)
     expect(Checks.layerProblems(fixture(LOW, 'import { a } from "../attic/A.ts"'))).toHaveLength(1)
@@ -58,7 +58,7 @@ describe("layers, on a deliberate violation", () => {
     ).toEqual([])
   })
 
-  it("sees two folders of a layer that import each other", () => {
+  it("detects two folders in a layer that import each other", () => {
     const pair = [
       sourceOf("packages/core/src/record/A.ts", 'import { b } from "../wal/B.ts"'),
       sourceOf("packages/core/src/wal/B.ts", 'import type { A } from "../record/A.ts"')
@@ -81,7 +81,7 @@ describe("purity, on a deliberate violation", () => {
     "export const wait = (f: () => void) => setTimeout(f, 1)",
     "export const env = process.env.HOME",
     "export const bytes = Buffer.alloc(1)"
-  ])("sees %s", (text) => {
+  ])("detects %s", (text) => {
     expect(Checks.purityProblems(fixture(LOW, text)).length).toBeGreaterThan(0)
   })
 
@@ -96,7 +96,7 @@ describe("purity, on a deliberate violation", () => {
 })
 
 describe("the other checks, on a deliberate violation", () => {
-  it("sees Node outside of io", () => {
+  it("detects Node outside of io", () => {
     for (const name of ["node:net", "fs", "@effect/platform-node/NodeRuntime"]) {
       const text = `import { x } from "${name}"`
       expect(Checks.nodeProblems(fixture("packages/server/src/storage/X.ts", text))).toHaveLength(1)
@@ -104,14 +104,14 @@ describe("the other checks, on a deliberate violation", () => {
     }
   })
 
-  it("sees time and chance that come past the ports", () => {
+  it("detects time and randomness that bypass the ports", () => {
     for (const text of ["setTimeout(f, 1)", "queueMicrotask(f)", "const now = Date.now()", "const x = Math.random()"]) {
       expect(Checks.runtimeProblems(fixture("packages/server/src/storage/X.ts", text))).not.toEqual([])
       expect(Checks.runtimeProblems(fixture("packages/server/src/io/X.ts", text))).toEqual([])
     }
   })
 
-  it("sees the command line load the broker", () => {
+  it("detects that the command line loads the broker", () => {
     const broker = 'import { startStandalone } from "@chronik-effect/server/Standalone.ts"'
     const storage = 'import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"'
     expect(Checks.cliProblems(fixture("packages/cli/src/commands/Topic.ts", broker))).toHaveLength(1)
@@ -120,7 +120,7 @@ describe("the other checks, on a deliberate violation", () => {
     expect(Checks.cliProblems(fixture("packages/cli/src/testing.ts", broker))).toEqual([])
   })
 
-  it("sees long files and long functions, generators and methods among them", () => {
+  it("detects long files and long functions, generators and methods among them", () => {
     const body = "\n".repeat(80)
     expect(Checks.sizeProblems(fixture(LOW, "\n".repeat(801)))).toHaveLength(1)
     expect(Checks.sizeProblems(fixture(LOW, "\n".repeat(800)))).toEqual([])
@@ -135,14 +135,14 @@ describe("the other checks, on a deliberate violation", () => {
     expect(Checks.functionProblems(fixture(LOW, `function f() {${"\n".repeat(69)}}`))).toEqual([])
   })
 
-  it("sees a name that says nothing", () => {
+  it("detects a meaningless name", () => {
     for (const name of ["fetchUtil", "StorageManager", "common", "io-helpers", "Wal.v2", "NewWal", "utils.test"]) {
       expect(Checks.nameProblems([`packages/core/src/base/${name}.ts`])).toHaveLength(1)
     }
     expect(Checks.nameProblems(["packages/core/src/base/Newton.ts", "x/Utility.ts", "x/Prefix.ts"])).toEqual([])
   })
 
-  it("sees a handler that is not named as its messages", () => {
+  it("detects a handler that is not named after its messages", () => {
     const known = ["m/00_Produce.ts", "m/01_Fetch.ts"]
     expect(Checks.handlerProblems(["h/01_Fetch.ts", "h/Handler.ts"], known)).toEqual([])
     expect(Checks.handlerProblems(["h/01_Fetched.ts", "h/77_X.ts"], known)).toHaveLength(2)
@@ -150,7 +150,7 @@ describe("the other checks, on a deliberate violation", () => {
 })
 
 describe("waiting, on a deliberate violation", () => {
-  it("sees a sleeping loop in the server and lets the command line pass", () => {
+  it("detects a sleeping loop in the server and lets the command line pass", () => {
     const poll = "while (!done()) yield* Effect.sleep(10)"
     expect(Checks.sleepProblems(fixture("packages/server/src/storage/X.ts", poll))).toHaveLength(1)
     expect(Checks.sleepProblems(fixture("packages/cli/src/X.ts", poll))).toEqual([])

@@ -119,7 +119,7 @@ describe("chronik-effect", () => {
     expect(JSON.parse((await run(["topic", "list", "--json", "-b", broker.bootstrap])).stdout)).toEqual([])
   })
 
-  it("stops in order on SIGTERM, and keeps its data", async () => {
+  it("stops gracefully on SIGTERM, and keeps its data", async () => {
     const dataDir = join(folder, "stop")
     {
       await using broker = await serve("--data-dir", dataDir)

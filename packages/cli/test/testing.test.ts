@@ -37,7 +37,7 @@ const accepts = (port: number): Promise<boolean> =>
   })
 
 describe("startBroker", () => {
-  it("serves when awaited, with the partitions and configs asked for", async () => {
+  it("serves when awaited, with the requested partitions and configs", async () => {
     await using broker = await startBroker({ partitions: 3, config: { "log.retention.ms": 60_000 } })
     const seen = await using(broker, (client) =>
       Effect.gen(function* () {
@@ -51,7 +51,7 @@ describe("startBroker", () => {
     expect(seen).toEqual({ partitions: 3, retention: "60000", records: ["a", "b"] })
   })
 
-  it("runs several at once, each on its own", async () => {
+  it("runs several independent brokers at once", async () => {
     const brokers = await Promise.all([startBroker(), startBroker(), startBroker()])
     try {
       expect(new Set(brokers.map((broker) => broker.port)).size).toBe(3)
@@ -67,7 +67,7 @@ describe("startBroker", () => {
     }
   })
 
-  it("leaves nothing behind when closed, however often", async () => {
+  it("leaks nothing, however often it is closed", async () => {
     // Returns this process's sockets, files and timers. The test runner's own resources appear both before and after.
     const held = () =>
       process
@@ -109,7 +109,7 @@ describe("startBroker", () => {
     }
   })
 
-  it("rejects with a sentence", async () => {
+  it("rejects with a message", async () => {
     await using broker = await startBroker()
     await expect(startBroker({ port: broker.port })).rejects.toThrow(`Port ${broker.port} on 127.0.0.1 is in use`)
     await expect(startBroker({ config: { "log.retenton.ms": 1 } })).rejects.toThrow('Did you mean "log.retention.ms"?')

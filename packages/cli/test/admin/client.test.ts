@@ -18,7 +18,7 @@ beforeAll(async () => {
 afterAll(() => broker.close())
 
 describe("with promises", () => {
-  it("makes a topic, writes, reads what comes, and leaves", async () => {
+  it("creates a topic, produces, consumes and disconnects", async () => {
     expect(await admin.createTopic({ topic: "orders", partitions: 2 })).toEqual({ partitions: 2, replicationFactor: 1 })
     await admin.produce({ topic: "orders", records: [{ key: "a", value: "0" }] })
     const seen: Array<string | null> = []
@@ -31,7 +31,7 @@ describe("with promises", () => {
     expect(await admin.deleteTopic({ topic: "orders" })).toBeUndefined()
   })
 
-  it("deletes records, and forgets no node that lives", async () => {
+  it("deletes records, and does not unregister a running node", async () => {
     await admin.createTopic({ topic: "short" })
     await admin.produce({ topic: "short", records: [{ value: "a" }, { value: "b" }, { value: "c" }] })
     expect(await admin.deleteRecords({ topic: "short", partition: 0, offset: 1 })).toEqual({ startOffset: 1 })
@@ -41,7 +41,7 @@ describe("with promises", () => {
     })
   })
 
-  it("tells when a group shares its partitions anew", async () => {
+  it("reports when a group rebalances", async () => {
     await admin.createTopic({ topic: "shared" })
     const kafka = new Kafka({ brokers: [broker.bootstrap], logLevel: logLevel.NOTHING })
     const consumer = kafka.consumer({ groupId: "billing" })
@@ -60,7 +60,7 @@ describe("with promises", () => {
     ["InvalidInput", () => admin.createTopic({ topic: "a b" })],
     ["Unreachable", () => connectAdmin({ address: "127.0.0.1:1" }).status()],
     ["Unreachable", () => connectAdmin({ address: "127.0.0.1:1" }).events()[Symbol.asyncIterator]().next()]
-  ])("says %s with a sentence (%#)", async (tag, ask) => {
+  ])("reports %s with a message (%#)", async (tag, ask) => {
     const error = await ask().then(
       () => undefined,
       (cause: unknown) => cause
@@ -68,7 +68,7 @@ describe("with promises", () => {
     expect(error).toMatchObject({ _tag: tag, message: expect.stringMatching(/\.$|UNKNOWN|INVALID/) })
   })
 
-  it("says that an older node does not know a call, and what is no admin port", async () => {
+  it("reports a call that an older node lacks, and a port that is not an admin port", async () => {
     const answers = ['{"_tag":"UnknownCall","message":"There is no call."}', "<html>"]
     const old = http.createServer((_, response) => response.writeHead(404).end(answers.shift()))
     await new Promise<void>((listening) => old.listen(0, "127.0.0.1", listening))
@@ -82,7 +82,7 @@ describe("with promises", () => {
   })
 })
 
-it("is a service with a layer, whose errors have types", async () => {
+it("is a service with a layer and typed errors", async () => {
   const program = Effect.gen(function* () {
     const client = yield* AdminClient
     const { version } = yield* client.status()

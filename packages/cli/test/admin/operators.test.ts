@@ -11,7 +11,7 @@ import { startBroker } from "../../src/testing.ts"
 const refused = (call: Promise<unknown>, _tag: AdminErrorTag, words: string) =>
   expect(call).rejects.toMatchObject({ _tag, message: expect.stringContaining(words) })
 
-it("gives a user a password and rights, and takes them", async () => {
+it("grants and revokes a user's password and permissions", async () => {
   const config = { "authorizer.class.name": "standard" }
   await using broker = await startBroker({ adminPort: 0, users: { root: "secret" }, config })
   const admin = connectAdmin({ address: broker.admin })

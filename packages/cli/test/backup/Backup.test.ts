@@ -225,7 +225,7 @@ describe("backup and restore", () => {
 })
 
 describe("backup", () => {
-  it("continues behind records that were deleted meanwhile, and follows a compacted topic to its current end", async () => {
+  it("continues after records that were deleted meanwhile, and follows a compacted topic to its current end", async () => {
     await create(source, "moving", { "cleanup.policy": "compact,delete" })
     for (const one of large(9)) await write(source, "moving", [one])
     interruptIn("Backing up")
@@ -309,7 +309,7 @@ describe("restore", () => {
     expect(await configsOf(target, topic)).toEqual({})
   })
 
-  it("does not resume behind a record of another producer", async () => {
+  it("does not resume after another producer's record", async () => {
     await backedUp("shared", large(3))
     interruptIn("Restoring")
     await restore("shared")

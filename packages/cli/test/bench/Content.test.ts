@@ -97,7 +97,7 @@ describe("readPlan", () => {
     [["--idempotent", "--acks", "1"], "--idempotent requires --acks all"],
     [["--duration", "0"], "seconds from 0.1"],
     [["--compression", "lz5"], 'Did you mean "lz4"?']
-  ])("%j is refused", (flags, sentence) => {
+  ])("%j is rejected", (flags, sentence) => {
     expect(() => planOf(...flags)).toThrow(sentence)
   })
 })

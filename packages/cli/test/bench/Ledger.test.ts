@@ -19,7 +19,7 @@ const read = (ledger: Ledger, sequences: ReadonlyArray<number>): Ledger => {
 const ALL = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
 
 describe("Ledger", () => {
-  it("is content when each record comes back once, in order", () => {
+  it("passes if each record comes back once, in order", () => {
     expect(read(tenConfirmed(), ALL).findings()).toMatchObject({ ok: true, confirmed: 10, read: 10, lost: 0 })
   })
 
@@ -29,11 +29,11 @@ describe("Ledger", () => {
     ["nothing at all", [], { lost: 10, ok: false }],
     ["a duplicate", [0, 1, 2, 2, 3, 4, 5, 6, 7, 8, 9], { duplicated: 1, lost: 0, ok: false }],
     ["two records swapped", [0, 1, 3, 2, 4, 5, 6, 7, 8, 9], { reordered: 1, lost: 0, duplicated: 0, ok: false }]
-  ])("sees %s", (_name, sequences, findings) => {
+  ])("detects %s", (_name, sequences, findings) => {
     expect(read(tenConfirmed(), sequences).findings()).toMatchObject(findings)
   })
 
-  it("lets a record be there or not when its answer was an error", () => {
+  it("allows a record to be present or absent if its response was an error", () => {
     for (const tail of [[], [10, 11], [10]]) {
       const ledger = tenConfirmed()
       ledger.unconfirmed(0, 10, 2)
@@ -41,14 +41,14 @@ describe("Ledger", () => {
     }
   })
 
-  it("sees corruption, a wrong partition and an offset that does not rise", () => {
+  it("detects corruption, a wrong partition and an offset that does not increase", () => {
     const ledger = tenConfirmed()
     ledger.readBack(1, TAG, 0, 0, false)
     ledger.confirmed(0, 1, 108)
     expect(ledger.findings()).toMatchObject({ corrupt: 1, misplaced: 1, offsetsOff: 1, ok: false })
   })
 
-  it("minds records of others only in a topic of its own", () => {
+  it("reports foreign records only in its own topic", () => {
     for (const borrowed of [false, true]) {
       const ledger = read(tenConfirmed(borrowed), ALL)
       ledger.readBack(0, TAG + 1, 0, 0, true)

@@ -113,7 +113,7 @@ it.each<[string, Cheat, string, number]>([
     "has an invalid CRC",
     1
   ]
-])("a broker %s is found out", async (_name, cheat, sentence, exitCode) => {
+])("detects a broker %s", async (_name, cheat, sentence, exitCode) => {
   await using broker = await startCheat(cheat)
   const { code, text } = await bench(broker)
   expect(text).toContain(sentence)

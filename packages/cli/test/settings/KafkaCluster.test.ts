@@ -26,7 +26,7 @@ const settled = (lines: ReadonlyArray<string>, flags: Record<string, string> = {
     { config: "server.properties", ...flags }
   )
 
-it("makes peers of the voters and the peer port of the controller listener, and warns that it is open", () => {
+it("turns voters into peers and the controller listener into the peer port, and warns that it is open", () => {
   const { values, warnings } = settled([])
   expect(values.peers?.map(({ node, host }) => `${node}@${host}`)).toEqual(["1@a", "2@b", "3@c"])
   expect(values).toMatchObject({ peerHost: "10.0.0.2", peerPort: 19_093, peersWithoutSecret: true })

@@ -32,7 +32,7 @@ it("accepts the previous secret only beside a new one, and warns", () => {
   expect(warnings).toEqual([expect.stringContaining("still accepts peers without a secret")])
 })
 
-it("rejects a short secret on a secured node that other machines reach, and warns elsewhere", () => {
+it("rejects a short secret on a secured node that other hosts can reach, and warns otherwise", () => {
   const short = { "cluster-secret-file": "short" }
   expect(() => settled({ ...short, host: "0.0.0.0" }, ACLS)).toThrow("shorter than 16")
   expect(settled({ ...short, host: "0.0.0.0" }).warnings).toEqual([expect.stringContaining("shorter than 16")])

@@ -39,11 +39,11 @@ const sentence = (given: Given): string => {
 }
 
 describe("precedence", () => {
-  it("is the default when nobody says anything", () => {
+  it("is the default if nothing is set", () => {
     expect(values({})).toEqual(defaultNodeConfig)
   })
 
-  it("is flag over variable over file", () => {
+  it("prefers a flag to a variable, and a variable to the file", () => {
     const file = 'kafka-port = 1\nhost = "file"\ndata-dir = "/file"\n[broker]\nlog.retention.ms = 1\n'
     const env = { CHRONIK_KAFKA_PORT: "2", CHRONIK_HOST: "env", CHRONIK_BROKER_LOG_RETENTION_MS: "2" }
     const settled = values({ file, env, flags: { "kafka-port": "3", set: ["log.retention.ms=3"] } })
@@ -52,7 +52,7 @@ describe("precedence", () => {
     expect(values({ file, env }).broker.get("log.retention.ms")).toBe("2")
   })
 
-  it("lets a stronger source replace or take back a weaker one's durability", () => {
+  it("lets a higher-priority source override or reset the durability", () => {
     expect(values({ file: "ephemeral = true" }).durability).toBe("ephemeral")
     expect(values({ file: "ephemeral = true", flags: { "unsafe-no-fsync": "true" } }).durability).toBe(
       "unsafe-no-fsync"
@@ -63,20 +63,20 @@ describe("precedence", () => {
     )
   })
 
-  it("reads default-partitions as Kafka's num.partitions, whoever writes it", () => {
+  it("reads default-partitions as Kafka's num.partitions, from any source", () => {
     const both = values({ env: { CHRONIK_BROKER_NUM_PARTITIONS: "2" }, flags: { "default-partitions": "4" } })
     expect(both.broker.get("num.partitions")).toBe("4")
     expect(values({ flags: { set: ["num.partitions=5"] } }).broker.get("num.partitions")).toBe("5")
   })
 
-  it("takes the file's name from the variable too", () => {
+  it("also reads the file name from the variable", () => {
     expect(
       settle({ flags: new Map(), env: { CHRONIK_CONFIG: "x" }, readFile: () => "node-id = 7" }).values.nodeId
     ).toBe(7)
   })
 })
 
-describe("what people type", () => {
+describe("user input", () => {
   const file = (content: string | Uint8Array, path = "server.properties") =>
     settle({ flags: new Map([["config", [path]]]), env: {}, readFile: () => content })
   const inBroker = (name: string, text: string) => values({ flags: { set: [`${name}=${text}`] } }).broker.get(name)
@@ -90,22 +90,22 @@ describe("what people type", () => {
     ["log.retention.ms", "-1", "-1"]
   ])("%s = %s", (name, text, plain) => expect(inBroker(name, text)).toBe(plain))
 
-  it("refuses an amount of another kind as it was written", () => {
+  it("rejects an amount with the wrong kind of unit, and quotes it", () => {
     expect(sentence({ flags: { set: ["log.segment.bytes=7d"] } })).toContain("7d")
     expect(sentence({ flags: { set: ["num.partitions=2k"] } })).toContain("2k")
   })
 
-  it("takes ~ for the home directory, wherever it stands", () => {
+  it("expands ~ to the home directory in every source", () => {
     expect(values({ env: { HOME: "/home/ada", CHRONIK_DATA_DIR: "~/data" } }).dataDir).toBe("/home/ada/data")
     expect(values({ env: { HOME: "/home/ada" }, flags: { "data-dir": "~ada" } }).dataDir).toBe("~ada")
   })
 
-  it("takes an empty variable for none", () => {
+  it("treats an empty variable as unset", () => {
     const env = { CHRONIK_KAFKA_PORT: "", CHRONIK_CONFIG: "", CHRONIK_BROKER_LOG_RETENTION_MS: " " }
     expect(values({ env })).toEqual(defaultNodeConfig)
   })
 
-  it("does not take what Kubernetes says of a Service for settings, but what the container says", () => {
+  it("ignores the variables that Kubernetes injects for a Service, but reads the container's own", () => {
     const of = (service: string) => ({
       [`${service}_SERVICE_HOST`]: "198.51.100.7",
       [`${service}_SERVICE_PORT`]: "9092",
@@ -133,7 +133,7 @@ describe("what people type", () => {
     "quorum.of.nobody=1"
   ].join("\n")
 
-  it("reads Kafka's own server.properties, and names once what has no meaning here", () => {
+  it("reads Kafka's server.properties, and lists the inapplicable keys once", () => {
     const { values: read, warnings, origins } = file(KAFKAS)
     expect(read).toMatchObject({
       nodeId: 3,
@@ -155,7 +155,7 @@ describe("what people type", () => {
     ["ssl.keystore.type=PKCS11", "PEM, PKCS12, JKS"],
     ["log.dirs=/a,/b", "several directories"],
     ["authorizer.class.name=x", "must be one of"]
-  ])("refuses %s instead of leaving it out", (line, expected) => {
+  ])("rejects %s instead of ignoring it", (line, expected) => {
     expect(() => file(line)).toThrow(expected)
   })
 
@@ -174,7 +174,7 @@ describe("what people type", () => {
   }
   const OUTSIDE = { ...INSIDE, name: "OUTSIDE", port: 29_092, advertised: { host: "localhost", port: 29_092 } }
 
-  it("takes several listeners by Kafka's keys, and the same in a short form", () => {
+  it("accepts several listeners through Kafka's keys or the short form", () => {
     const { values: read } = file(SEVERAL)
     expect(Result.getOrThrow(listenersOf(read, read.broker))).toEqual([INSIDE, OUTSIDE])
     const inside = "inside=0.0.0.0:9092,advertised=kafka:9092"
@@ -188,7 +188,7 @@ describe("what people type", () => {
     expect(Result.getOrThrow(listenersOf(over, over.broker))).toEqual([OUTSIDE])
   })
 
-  it("reads a file as editors save it, and refuses other characters by name", () => {
+  it("reads a file as editors save it, and rejects other encodings by name", () => {
     const text = 'host = "0.0.0.0" # für alle\n'
     const utf16 = new Uint8Array(Buffer.from(`\ufeff${text}`, "utf16le"))
     const saved = [
@@ -220,7 +220,7 @@ describe("addresses", () => {
   })
 })
 
-describe("what is wrong is said in one sentence", () => {
+describe("each problem is reported in one message", () => {
   it.each<[string, Given, string]>([
     [
       "a port that is none",
@@ -278,7 +278,7 @@ describe("what is wrong is said in one sentence", () => {
     expect(sentence(given)).toContain(expected)
   })
 
-  it("warns of a variable that looks like a slip, and lets others be", () => {
+  it("warns of a variable that looks like a typo, and ignores others", () => {
     const { warnings } = settle(
       input({ env: { CHRONIK_KAFKA_PROT: "1", CHRONIK_SERVICE_HOST: "10.0.0.1", PATH: "x" } })
     )
@@ -306,13 +306,13 @@ describe("the admin port", () => {
     expect(refusal({ "admin-port": "99999" })).toMatch(/admin-port.*off or a port/)
   })
 
-  it("needs a key beyond this machine", () => {
+  it("needs a token if other hosts can reach it", () => {
     expect(refusal({ "admin-host": "0.0.0.0" })).toContain("--admin-key-file")
     const key = new TextEncoder().encode("sesame")
     expect(admin({ "admin-host": "0.0.0.0", "admin-key-file": "key" })).toMatchObject({ port: 9094, key })
   })
 
-  it.each(["\n", "two words", "two\nlines", "schlüssel"])("refuses %j as a key, without showing it", (text) => {
+  it.each(["\n", "two words", "two\nlines", "schlüssel"])("rejects %j as a token, without showing it", (text) => {
     const sentence = refusal({ "admin-key-file": "key" }, text)
     expect(sentence).toContain("must be one line")
     if (text !== "\n") expect(sentence).not.toContain(text)

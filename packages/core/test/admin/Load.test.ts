@@ -23,14 +23,14 @@ const look = (atMs: number, records: number, ...counts: ReadonlyArray<number>): 
   ]
 })
 
-it("is what came in between, in time and in number", () => {
+it("is the difference between two samples, in time and count", () => {
   const load = loadBetween(look(1_000, 100, 100, 100, 100), look(3_000, 500, 100, 150, 200))
   expect(load).toMatchObject({ seconds: 2, recordsInPerSecond: 200 })
   // Of 100 new samples, none took up to 1 ms and half took up to 2 ms. The rest are only known to be slower.
   expect(load.apis).toEqual([{ api: "Produce", perSecond: 50, p50Ms: 2, p99Ms: 2 }])
 })
 
-it("has nothing to say of what did not happen, nor of a node that has just begun", () => {
+it("reports nothing without activity, or for a node that has just started", () => {
   expect(loadBetween(look(0, 5, 7, 7, 7), look(1_000, 5, 7, 7, 7)).apis).toEqual([])
   expect(loadBetween({ atMs: 0, metrics: [] }, look(1_000, 5, 7, 7, 7)).apis).toMatchObject([{ perSecond: 7 }])
   expect(quantile({ labels: {}, value: 0, buckets: [{ atMost: 1, count: 0 }] }, 0.5)).toBe(0)

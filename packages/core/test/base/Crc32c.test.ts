@@ -58,7 +58,7 @@ describe("against the definition", () => {
     }
   })
 
-  it("refuses a range outside the bytes", () => {
+  it("rejects a range outside the bytes", () => {
     expect(() => crc32c(region, 0, region.length + 1)).toThrow("within the bounds")
     expect(() => crc32c(region, -1, 1)).toThrow("within the bounds")
     expect(() => crc32c(region, 2, 1)).toThrow("within the bounds")
@@ -83,7 +83,7 @@ describe("memory", () => {
     expect(crc32c(ascii("123456789"), 0, 9)).toBe(0xe306_9283)
   })
 
-  it("regions of every bank are checked where they lie", () => {
+  it("regions of every bank are checked in place", () => {
     const bytes = new Prng(2).bytes(1_000)
     const expected = reference(bytes)
     const regions = Array.from({ length: 20 }, () => crcMemory(1024 * 1024))
@@ -107,7 +107,7 @@ describe.each(["vectors", "words"] as const)("folding by %s", (lanes) => {
   const inside = new Uint8Array(bank.buffer, OWN_BYTES, bytes.length)
   inside.set(bytes)
 
-  it("every length around those at which it begins and takes another window; the data stays", () => {
+  it("handles every length around its size thresholds, and leaves the data unchanged", () => {
     for (const edge of [FOLDED_BYTES_MIN, WINDOW_BYTES + FOLD_REACH_BYTES, 2 * WINDOW_BYTES + FOLD_REACH_BYTES]) {
       for (let end = edge - 70; end < edge + 140; end++) {
         const expected = reference(bytes.subarray(3, end))
@@ -117,7 +117,7 @@ describe.each(["vectors", "words"] as const)("folding by %s", (lanes) => {
     expect(inside).toEqual(bytes)
   })
 
-  it("goes on from the CRC of what came before", () => {
+  it("continues from the CRC of the preceding bytes", () => {
     const whole = reference(bytes)
     fc.assert(
       fc.property(fc.nat(bytes.length), (cut) => {

@@ -71,7 +71,7 @@ describe("DeadlineHeap", () => {
     )
   })
 
-  it("refuses another heap's handle and a deadline that is no number", () => {
+  it("rejects another heap's handle and a deadline that is not a number", () => {
     const one = new DeadlineHeap<string>()
     const other = new DeadlineHeap<string>()
     const handle = one.add(1, "a")

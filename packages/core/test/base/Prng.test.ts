@@ -12,7 +12,7 @@ describe("Prng", () => {
     expect(take(new Prng(2 ** 40), 4)).not.toEqual(take(new Prng(0), 4))
   })
 
-  it("keeps this sequence for ever: recorded simulation seeds depend on it", () => {
+  it("keeps this sequence forever: recorded simulation seeds depend on it", () => {
     expect(take(new Prng(1), 4)).toMatchInlineSnapshot(`
       [
         393288148,
@@ -23,7 +23,7 @@ describe("Prng", () => {
     `)
   })
 
-  it("is even: each of 16 buckets gets its share", () => {
+  it("is uniform: each of 16 buckets gets its share", () => {
     const prng = new Prng(7)
     const buckets = new Array<number>(16).fill(0)
     for (let i = 0; i < 160_000; i++) buckets[prng.below(16)]!++

@@ -24,7 +24,7 @@ describe("uuid", () => {
     expect(uuidFromBytes(new Uint8Array(16), 0)).toBe(ZERO_UUID)
   })
 
-  it("text that is not 22 canonical characters is no uuid", () => {
+  it("text that is not 22 canonical characters is not a UUID", () => {
     for (const text of [
       "",
       "A",
@@ -39,7 +39,7 @@ describe("uuid", () => {
     }
   })
 
-  it("a made one never begins with a dash, is version 4, and leaves its argument alone", () => {
+  it("a generated UUID never starts with a dash, is version 4, and leaves its argument unchanged", () => {
     fc.assert(
       fc.property(sixteen, fc.boolean(), (random, dash) => {
         if (dash) random[0] = 0xf8 | (random[0]! & 3)

@@ -42,7 +42,7 @@ describe.each([
     )
   })
 
-  it("cut off anywhere is NaN", () => {
+  it("returns NaN if truncated anywhere", () => {
     fc.assert(
       fc.property(values, (value) => {
         const bytes = new Uint8Array(12)
@@ -65,7 +65,7 @@ describe.each([
 })
 
 describe("limits", () => {
-  it("more bits than the type has are NaN", () => {
+  it("returns NaN for more bits than the type has", () => {
     expect(Varint.readUnsignedVarint(cursorOf(Uint8Array.of(255, 255, 255, 255, 0x0f)))).toBe(2 ** 32 - 1)
     expect(Varint.readUnsignedVarint(cursorOf(Uint8Array.of(255, 255, 255, 255, 0x10)))).toBeNaN()
     expect(Varint.readUnsignedVarint(cursorOf(new Uint8Array(6).fill(0x80)))).toBeNaN()
@@ -73,7 +73,7 @@ describe("limits", () => {
     expect(Varint.readVarlong(cursorOf(new Uint8Array(11).fill(0x80)))).toBeNaN()
   })
 
-  it("int64's ends are read, rounded to doubles", () => {
+  it("reads the int64 extremes, rounded to doubles", () => {
     expect(Varint.readVarlong(cursorOf(Uint8Array.of(...new Array(9).fill(255), 1)))).toBe(-(2 ** 63))
     expect(Varint.readVarlong(cursorOf(Uint8Array.of(254, ...new Array(8).fill(255), 1)))).toBe(2 ** 63)
   })

@@ -94,19 +94,19 @@ describe("topic configs", () => {
     ["leader.replication.throttled.replicas", "0-1", "[partitionId]:[brokerId]"],
     ["remote.storage.enable", "true", "Tiered Storage functionality is disabled"],
     ["min.insync.replicas", "0", "at least 1"]
-  ])("refuses %s=%s", (name, value, reason) => {
+  ])("rejects %s=%s", (name, value, reason) => {
     expect(problem([name, value])).toContain(`Invalid value ${value} for configuration ${name}: `)
     expect(problem([name, value])).toContain(reason)
   })
 
-  it("refuses unknown names and a minimum above its maximum", () => {
+  it("rejects unknown names and a minimum above its maximum", () => {
     expect(problem(["retention.years", "1"])).toBe("Unknown topic config name: retention.years")
     expect(problem(["min.compaction.lag.ms", "10"], ["max.compaction.lag.ms", "9"])).toBe(
       "conflict topic config setting min.compaction.lag.ms (10) > max.compaction.lag.ms (9)"
     )
   })
 
-  it("bounds max.message.bytes by what a frame of the log can hold, and says so", () => {
+  it("limits max.message.bytes to what a WAL record can hold, and says so", () => {
     expect(MAX_MESSAGE_BYTES_LIMIT).toBe(16 * 1024 * 1024 - 64 * 1024)
     expect(problem(["max.message.bytes", String(MAX_MESSAGE_BYTES_LIMIT)])).toBe(undefined)
     const reason = problem(["max.message.bytes", String(MAX_MESSAGE_BYTES_LIMIT + 1)])
@@ -123,7 +123,7 @@ describe("topic configs", () => {
 })
 
 describe("topic settings", () => {
-  it("are the defaults where nothing is set; for ever stays for ever", () => {
+  it("are the defaults if nothing is set, and unlimited stays unlimited", () => {
     const settings = topicSettings({ configs: new Map() }, broker)
     expect(settings).toMatchObject({
       deletes: true,
@@ -138,7 +138,7 @@ describe("topic settings", () => {
     })
   })
 
-  it("take the override before the broker's value, and synonyms by precedence and unit", () => {
+  it("prefer the override to the broker's value, and resolve synonyms by precedence and unit", () => {
     const hours = brokerWith({ "log.retention.hours": "2" })
     const minutes = brokerWith({ "log.retention.hours": "2", "log.retention.minutes": "3" })
     const millis = brokerWith({ "log.retention.hours": "2", "log.retention.minutes": "3", "log.retention.ms": "4" })
@@ -192,14 +192,14 @@ describe("broker configs", () => {
     expect(topicSettings({ configs: new Map() }, dynamic).retentionMs).toBe(1)
   })
 
-  it("start groups at once on a lone broker, as Kafka does in a cluster", () => {
+  it("start groups immediately on a standalone broker, and as Kafka does in a cluster", () => {
     expect(broker.integer("group.initial.rebalance.delay.ms")).toBe(0)
     expect(defaultBrokerConfig("cluster").integer("group.initial.rebalance.delay.ms")).toBe(3000)
     expect(broker.integer("offsets.topic.replication.factor")).toBe(1)
     expect(defaultBrokerConfig("cluster").integer("offsets.topic.replication.factor")).toBe(3)
   })
 
-  it("compact the coordinators' topics unless these say otherwise, also one that was made without a word of it", () => {
+  it("compact the coordinators' topics unless overridden, even if they were created without that config", () => {
     const policy = (configs: ReadonlyArray<readonly [string, string]>, internal = true) => {
       const { compacts, deletes } = topicSettings({ configs: new Map(configs), internal }, broker)
       return { compacts, deletes }

@@ -9,7 +9,7 @@ const problem = (values: Record<string, string>, on = broker) =>
   groupConfigsProblem(new Map(Object.entries(values)), on)
 
 describe("group configs", () => {
-  it("are the broker's where the group has none of its own", () => {
+  it("fall back to the broker's values", () => {
     expect(consumerGroupSettings(undefined, broker)).toEqual({
       heartbeatIntervalMs: 5000,
       sessionTimeoutMs: 45_000,
@@ -27,7 +27,7 @@ describe("group configs", () => {
     [{ "consumer.assignment.interval.ms": "15001" }, /group.consumer.max.assignment.interval.ms/],
     [{ "consumer.heartbeat.interval.ms": "soon" }, /Not a number of type INT/],
     [{ "share.session.timeout.ms": "45000" }, /Unknown group config name: share.session.timeout.ms/]
-  ])("refuses %o", (values, expected) => expect(problem(values)).toMatch(expected))
+  ])("rejects %o", (values, expected) => expect(problem(values)).toMatch(expected))
 
   it("takes the limits from the broker", () => {
     const made = makeBrokerConfig("standalone", [
@@ -41,7 +41,7 @@ describe("group configs", () => {
     expect(problem({ "consumer.session.timeout.ms": "5000" }, made.success)).toMatch(/must be less than/)
   })
 
-  it("in force stay within the broker's limits, which may have moved since", () => {
+  it("are clamped to the broker's current limits", () => {
     const old = new Map([["consumer.session.timeout.ms", "1000"]])
     expect(consumerGroupSettings(old, broker).sessionTimeoutMs).toBe(45_000)
   })
@@ -54,11 +54,11 @@ describe("client metrics configs", () => {
     ["match", "client_id"],
     ["match", "planet=earth"],
     ["unknown1", "1"]
-  ])("refuse %s=%s", (name, value) =>
+  ])("reject %s=%s", (name, value) =>
     expect(clientMetricsProblem(new Map([[name, value]]))).toMatchObject({ message: expect.stringContaining(value) })
   )
 
-  it("take what Kafka's tool sets", () => {
+  it("accept what Kafka's tool sets", () => {
     const values = {
       "interval.ms": "60000",
       metrics: "org.apache.kafka.producer.",

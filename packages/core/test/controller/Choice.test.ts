@@ -24,7 +24,7 @@ describe("the choice of a leader", () => {
     expect(chosen(1, [promised(1, 0, 9)])).toBe(1)
   })
 
-  it("takes the greatest position, the epoch before the offset", () => {
+  it("picks the greatest log position, comparing epoch before offset", () => {
     expect(chosen(3, [promised(1, 1, 900), promised(2, 2, 3)])).toBe(2)
     expect(chosen(3, [promised(1, 2, 3), promised(2, 2, 4)])).toBe(2)
   })
@@ -36,24 +36,24 @@ describe("the choice of a leader", () => {
     expect(chosen(5, [promised(2, 1, 5), promised(4, 1, 5), promised(3, 1, 5)], 9)).toBe(2)
   })
 
-  it("takes the target of a hand-over only if a majority is not ahead of it (rule 14)", () => {
+  it("picks the target of a leadership transfer only if no majority is ahead of it (rule 14)", () => {
     expect(chosen(3, [promised(1, 1, 5), promised(2, 1, 4), promised(3, 1, 4)], 1, 3)).toBe(3)
     expect(chosen(3, [promised(1, 1, 5), promised(2, 1, 5), promised(3, 1, 4)], 1, 3)).toBe(1)
   })
 
-  it("avoids whom it can, and takes nobody who cannot lead", () => {
+  it("avoids the given nodes if possible, and never picks one that cannot lead", () => {
     expect(chosen(3, [promised(1, 1, 5, { avoided: true }), promised(2, 1, 4), promised(3, 1, 4)])).toBe(2)
     expect(chosen(3, [promised(1, 1, 5, { avoided: true }), promised(2, 1, 4)])).toBe(1)
     expect(chosen(3, [promised(1, 1, 5, { electable: false }), promised(2, 1, 4)])).toBe(undefined)
     expect(chosen(3, [promised(1, 1, 5, { electable: false }), promised(2, 1, 5)])).toBe(2)
   })
 
-  it("takes the best of whoever there is when it may be unclean (rule 21)", () => {
+  it("picks the best available replica in an unclean election (rule 21)", () => {
     expect(chooseUnclean([promised(1, 1, 5), promised(2, 1, 6)], 1)?.node).toBe(2)
     expect(chooseUnclean([promised(1, 1, 5, { electable: false })], 1)).toBe(undefined)
   })
 
-  it("never chooses one whom a quorum of the set could be ahead of", () => {
+  it("never picks a replica that a quorum could be ahead of", () => {
     const replica = fc.record({
       epoch: fc.integer({ min: 0, max: 2 }),
       offset: fc.integer({ min: 0, max: 3 }),

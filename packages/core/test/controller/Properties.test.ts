@@ -11,8 +11,8 @@ const run = (seed: number): ModelCluster => {
   return cluster
 }
 
-describe("a controller among nodes that die, disks that are lost and controllers that change", () => {
-  it("never elects a leader that lacks what was committed, and everything settles after healing", () => {
+describe("a controller under node failures, disk losses and controller changes", () => {
+  it("never elects a leader that lacks committed records, and converges after healing", () => {
     fc.assert(
       fc.property(fc.nat(), (seed) => {
         const cluster = run(seed)
@@ -29,7 +29,7 @@ describe("a controller among nodes that die, disks that are lost and controllers
     )
   })
 
-  it("elects nobody who lacks what was committed where half of a set has lost its disks", () => {
+  it("never elects a leader that lacks committed records if half of a replica set lost its disks", () => {
     // One of the first 100 runs elects the wrong leader unless the election checks whether the replica set has just
     // changed.
     for (let seed = 1; seed <= 100; seed++) {
@@ -38,7 +38,7 @@ describe("a controller among nodes that die, disks that are lost and controllers
     }
   })
 
-  it("sees all that it is there for", () => {
+  it("reaches every situation that it is meant to test", () => {
     const total: Record<string, number> = {}
     for (let seed = 1; seed <= 20; seed++) {
       for (const [what, count] of Object.entries(run(seed).seen)) total[what] = (total[what] ?? 0) + count
@@ -46,7 +46,7 @@ describe("a controller among nodes that die, disks that are lost and controllers
     for (const [what, count] of Object.entries(total)) expect(count, what).toBeGreaterThan(5)
   })
 
-  it("does the same again with the same inputs", () => {
+  it("is deterministic", () => {
     expect(run(7).trace).toEqual(run(7).trace)
   })
 })

@@ -101,8 +101,8 @@ const COUNT = 10_000
 describe.each([
   ["one topic of 10,000 partitions", COUNT],
   ["10,000 topics", 1]
-])("the leader of %s dies", (_, size) => {
-  it("asks each node once a slice, decides in few commands, and then rests", () => {
+])("the leader of %s fails", (_, size) => {
+  it("queries each node once per slice, decides in few commands, and then goes idle", () => {
     const cluster = new Cluster(COUNT, size)
     const { asked, decided, deadlineMs } = cluster.failOver()
     const asks = asked.map(({ promises }) => promises.map(({ nodeId, partitions }) => [nodeId, partitions.length]))
@@ -133,8 +133,8 @@ describe.each([
   })
 })
 
-describe("the work of a fail-over", () => {
-  it("is taken on in parts: elections make room for the next when they are decided or time out", () => {
+describe("the work of a failover", () => {
+  it("is done in batches: an election frees its slot when it is decided or times out", () => {
     const topicsOf = (slices: ReadonlyArray<ControllerReady>) =>
       new Set(slices.flatMap(({ promises }) => promises.flatMap((one) => one.partitions.map((p) => p.topicId)))).size
     const cluster = new Cluster(25, 1, 10)
@@ -144,7 +144,7 @@ describe("the work of a fail-over", () => {
     expect(topicsOf([...asked, ...decided, ...cluster.slices()])).toBe(25)
   })
 
-  it("comes before the look at partitions that have only lost a follower", () => {
+  it("has priority over partitions that have only lost a follower", () => {
     const cluster = new Cluster(20_000, 100, 600, (topic) => (topic === 199 ? 1 : 2))
     cluster.fence()
     const asked = cluster.controller.ready()!

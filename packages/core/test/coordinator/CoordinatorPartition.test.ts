@@ -8,7 +8,7 @@ test("String.hashCode of Java", () => {
   expect(javaStringHash("grüße-😀")).toBe(347391577)
 })
 
-test("a group lives where Apache Kafka 4.3.1 wrote its offsets, whatever the sign of its hash", () => {
+test("a group maps to the same partition as in Apache Kafka 4.3.1, whatever the sign of its hash", () => {
   const written = {
     payments: 13,
     billing: 9,

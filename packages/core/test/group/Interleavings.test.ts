@@ -245,7 +245,7 @@ const step: fc.Arbitrary<Step> = fc.record({
   log: fc.constantFrom("commit", "commit", "hold", "fail")
 })
 
-test("any interleaving keeps the invariants, and nobody waits for ever", () => {
+test("any interleaving keeps the invariants, and no request waits forever", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), fc.constantFrom(0, 3_000), (steps, delayMs) => {
       const world = new World(delayMs)
@@ -263,7 +263,7 @@ test("any interleaving keeps the invariants, and nobody waits for ever", () => {
   )
 })
 
-test("what the log says is what the machine remembers", () => {
+test("the log matches the state machine's memory", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const world = new World(0)

@@ -15,7 +15,7 @@ const golden = readFileSync(new URL("testdata/consumer-offsets-4.3.1.golden", im
   .map((line) => line.split(" ") as [string, string])
 
 describe("records of __consumer_offsets", () => {
-  test("what Kafka wrote is read, and written again byte for byte", () => {
+  test("Kafka's records are decoded and re-encoded byte for byte", () => {
     expect(golden.length).toBe(10)
     for (const [key, value] of golden) {
       const record = decodeGroupRecord(bytes(key), value === "null" ? null : bytes(value))
@@ -24,7 +24,7 @@ describe("records of __consumer_offsets", () => {
     }
   })
 
-  test("what Kafka meant is understood", () => {
+  test("Kafka's records decode to the expected values", () => {
     const records = golden.map(([key, value]) => decodeGroupRecord(bytes(key), value === "null" ? null : bytes(value))!)
     const [, stable, offset, empty] = records
     expect(offset).toMatchObject({ groupId: "golden-group", topic: "gold", partition: 0 })
@@ -75,7 +75,7 @@ describe("records of __consumer_offsets", () => {
     )
   })
 
-  test("metadata that is no subscription means that nothing is known", () => {
+  test("metadata that is not a subscription is treated as unknown", () => {
     fc.assert(fc.property(fc.uint8Array(), (noise) => void topicsOf(noise)))
     expect(topicsOf(bytes("0001000000020001"))).toBeUndefined()
     expect(topicsOf(bytes("00010000000100016100000000"))).toEqual(["a"])

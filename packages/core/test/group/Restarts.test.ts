@@ -334,7 +334,7 @@ const history = fc.record({
   kept: fc.nat(4)
 })
 
-test("clients that behave are one stable generation again, in time", () => {
+test("well-behaved clients eventually form one stable generation again", () => {
   fc.assert(
     fc.property(history, ({ steps, delayMs, settledFirst, kept }) => {
       const world = new World(delayMs)
@@ -347,7 +347,7 @@ test("clients that behave are one stable generation again, in time", () => {
   )
 })
 
-test("after a crash time alone answers everybody and empties the group", () => {
+test("after a crash, time alone completes every request and empties the group", () => {
   fc.assert(
     fc.property(history, fc.array(step, { maxLength: 20 }), ({ steps, delayMs, settledFirst, kept }, after) => {
       const world = new World(delayMs)

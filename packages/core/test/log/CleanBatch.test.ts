@@ -94,7 +94,7 @@ const rewritten = (result: ReturnType<typeof cleanBatch>): Uint8Array => {
 }
 
 describe("cleanBatch", () => {
-  it("drops what is superseded, in its own batch or a later one, and leaves the rest where it is", () => {
+  it("drops records superseded in the same or a later batch, and leaves the rest in place", () => {
     for (const codec of [0, 2, 3] as const) {
       const first = batch(10, [record("a", "1", 7), record("b", "1", 9), record("a", "2", 8), record("c", "1", 3)], {
         codec
@@ -114,7 +114,7 @@ describe("cleanBatch", () => {
     }
   })
 
-  it("keeps a batch as it is when all of it stays, and nothing of one of which nothing stays", () => {
+  it("keeps a batch unchanged if all its records stay, and drops it if none do", () => {
     const old = batch(0, [record("a", "1"), record("b", "1")])
     const newer = batch(2, [record("a", "2"), record("b", "2")])
     const keys = keysOf(old, newer)
@@ -128,7 +128,7 @@ describe("cleanBatch", () => {
     expect(left.map((r) => [r.offset, text(r.key)])).toEqual([[1, ""]])
   })
 
-  it("keeps the numbers of a producer, and its last batch also when nothing of it stays", () => {
+  it("keeps a producer's sequence numbers, and its last batch even if it becomes empty", () => {
     const numbers = { producerId: 77, producerEpoch: 3, baseSequence: 40 }
     const mine = batch(0, [record("a", "1"), record("b", "1")], { ...numbers, codec: 3 })
     const partly = rewritten(cleanBatch(mine, 0, rules({ keys: keysOf(mine, batch(2, [record("a", "2")])) })))
@@ -151,7 +151,7 @@ describe("cleanBatch", () => {
     expect(cleanBatch(empty, 0, rules())._tag).toBe("Gone")
   })
 
-  it("gives a tombstone delete.retention.ms from its first cleaning, and takes it then, not before", () => {
+  it("keeps a tombstone for exactly delete.retention.ms after its first cleaning", () => {
     for (const codec of [0, 3] as const) {
       const old = batch(5, [record("a", null, 1_000), record("b", "1", 1_234)], { codec })
       const keys = keysOf(old)
@@ -172,7 +172,7 @@ describe("cleanBatch", () => {
     }
   })
 
-  it("takes a superseded tombstone at once", () => {
+  it("removes a superseded tombstone immediately", () => {
     const old = batch(0, [record("a", null)])
     expect(cleanBatch(old, 0, rules({ keys: keysOf(old, batch(1, [record("a", "2")])) }))).toEqual({ _tag: "Gone" })
   })
@@ -192,7 +192,7 @@ describe("cleanBatch", () => {
     expect(RecordBatch.isLogAppendTime(left, 0)).toBe(true)
   })
 
-  it("answers that a batch does not parse, and does not throw", () => {
+  it("reports a batch that does not parse, without throwing", () => {
     const broken = batch(0, [record("a", "1"), record("b", "1")])
     broken[RecordBatch.RECORDS_AT] = 0x7e
     RecordBatch.updateCrc(broken, 0)
@@ -205,7 +205,7 @@ describe("cleanBatch", () => {
     expect(gatherKeys(torn, 0, new OffsetMap(4_096, 0, 9, 1))).toHaveProperty("problem")
   })
 
-  it("says when the keys do not fit", () => {
+  it("reports when the keys do not fit", () => {
     const many = batch(
       0,
       Array.from({ length: 500 }, (_, i) => record(`key-${i}`, "v"))
@@ -215,7 +215,7 @@ describe("cleanBatch", () => {
 })
 
 describe("fillerBatch", () => {
-  it("is a batch that a reader walks over", () => {
+  it("is a batch that a reader can skip", () => {
     const filler = fillerBatch(100, 250, 7)
     expect(recordsOf(filler)).toEqual([])
     expect([RecordBatch.baseOffset(filler, 0), RecordBatch.endOffset(filler, 0)]).toEqual([100, 250])
@@ -238,7 +238,7 @@ const cleanLog = (log: ReadonlyArray<Uint8Array>, more: Partial<CleanRules>): Ar
 }
 
 describe("a log of random batches", () => {
-  it("holds the newest record of each key after any number of passes, each where it was", () => {
+  it("keeps the newest record of each key at its offset after any number of passes", () => {
     for (let seed = 1; seed <= 25; seed++) {
       const random = new Prng(seed)
       const newest = new Map<string, string>()
@@ -286,7 +286,7 @@ describe("a log of random batches", () => {
 })
 
 describe("the steps of a large batch", () => {
-  it("are short, whatever becomes of the batch, and leave the codecs to whoever runs them", () => {
+  it("are short whatever happens to the batch, and leave the codecs to the caller", () => {
     const many = Array.from({ length: 10_000 }, (_, i) => record(`key-${i}`, i % 3 === 0 ? null : "v".repeat(50)))
     const large = batch(0, many, { codec: 3 })
     const keys = keysOf(large, batch(10_000, many.slice(0, 500)))

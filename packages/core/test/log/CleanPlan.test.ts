@@ -24,7 +24,7 @@ const plan = (sizes: ReadonlyArray<number>, state: Partial<CleanState> = {}, lim
   planCleaning(files(...sizes), { ...STATE, ...state }, { ...LIMITS, ...limits }, NOW)
 
 describe("planCleaning", () => {
-  it("has nothing to do without files, or where all is clean", () => {
+  it("has nothing to do without files, or if all are clean", () => {
     expect(plan([])).toBe(undefined)
     expect(plan([10, 10], { cleanedOffset: 200 })).toBe(undefined)
   })
@@ -36,7 +36,7 @@ describe("planCleaning", () => {
     expect(plan([5])).toMatchObject({ dirtyFrom: 0, endOffset: 100, dirtyRatio: 1 })
   })
 
-  it("ends before the file that holds what must not be touched", () => {
+  it("ends before the file that holds the first uncleanable offset", () => {
     expect(plan([10, 10, 10], { endOffset: 299 })).toMatchObject({ endOffset: 200 })
     expect(plan([10, 10, 10], { endOffset: 300 })).toMatchObject({ endOffset: 300 })
     expect(plan([10], { endOffset: 99 })).toBe(undefined)
@@ -55,7 +55,7 @@ describe("planCleaning", () => {
     expect(plan([1_000, 1], state, { maxCompactionLagMs: NOW - 1_001 })).toMatchObject({ reason: "maxLag" })
   })
 
-  it("is due when a tombstone has had its time, also with nothing dirty", () => {
+  it("is due when a tombstone has expired, even with nothing dirty", () => {
     const state = { cleanedOffset: 200, deleteHorizonMillis: NOW + 1 }
     expect(plan([10, 10], state)).toBe(undefined)
     const due = plan([10, 10], { ...state, deleteHorizonMillis: NOW })
@@ -64,12 +64,12 @@ describe("planCleaning", () => {
     expect(partly).toMatchObject({ reason: "deleteHorizon", dirtyFrom: 100, endOffset: 100, dirtyBytes: 0 })
   })
 
-  it("leaves a file alone that it was not told of, also for the sake of tombstones", () => {
+  it("skips a file that it has no information on, even for tombstones", () => {
     const state = { cleanedOffset: 200, deleteHorizonMillis: NOW }
     expect(plan([10], state)).toMatchObject({ reason: "deleteHorizon", endOffset: 200, filesEndOffset: 100 })
   })
 
-  it("takes a file that a pass ended in for dirty, from where it ended", () => {
+  it("treats a file in which a pass ended as dirty from that point", () => {
     expect(plan([10, 10], { cleanedOffset: 50 })).toMatchObject({ dirtyFrom: 50, endOffset: 200, dirtyRatio: 1 })
   })
 
@@ -84,7 +84,7 @@ describe("groupFiles", () => {
   const sizes = (groups: ReadonlyArray<ReadonlyArray<CleanableFile>>) =>
     groups.map((group) => group.map((f) => f.bytes))
 
-  it("puts neighbours together up to segment.bytes, and leaves a larger one alone", () => {
+  it("merges adjacent files up to segment.bytes, and leaves a larger one alone", () => {
     expect(sizes(groupFiles(files(40, 60, 1, 99, 1, 500, 3, 4), limits))).toEqual([
       [40, 60],
       [1, 99],
@@ -94,7 +94,7 @@ describe("groupFiles", () => {
     ])
   })
 
-  it("keeps to the index's size and to offsets of 31 bits", () => {
+  it("respects the index size and 31-bit offsets", () => {
     expect(sizes(groupFiles(files(50, 50), { ...limits, indexIntervalBytes: 10, segmentIndexBytes: 79 }))).toEqual([
       [50],
       [50]

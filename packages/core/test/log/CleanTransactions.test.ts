@@ -147,7 +147,7 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.tuple(fc.constantFrom("snapshot" as const, "note" as const, "crash" as const)) }
 )
 
-test("what readers of committed records see does not change, and every transaction that has ended stays ended", () => {
+test("read_committed consumers see no change, and every ended transaction stays ended", () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 80, size: "max" }), (steps) => {
       const log = new Log()
@@ -193,7 +193,7 @@ test("a start from an old snapshot knows which transactions have ended, though t
   expect([...log.committed()]).toEqual([["a", "2"]])
 })
 
-test("of a thousand transactions as many batches are left as keys and producers need", () => {
+test("of a thousand transactions, only the batches that keys and producers need remain", () => {
   const log = new Log()
   for (let i = 0; i < 1_000; i++) {
     log.write(i % 2, `${i % 4}`)

@@ -15,7 +15,7 @@ describe("OffsetIndex", () => {
     expect(index.entryBefore(99_999)).toBe(1)
   })
 
-  it("keeps of a file only what could be true", () => {
+  it("keeps only the plausible entries of a file", () => {
     const index = new OffsetIndex(0)
     for (const [offset, position] of [
       [5, 100],
@@ -30,7 +30,7 @@ describe("OffsetIndex", () => {
     expect(OffsetIndex.sanitized(0, index.bytes.slice(0, 13), 1000).size).toBe(1)
   })
 
-  it("is cut by position", () => {
+  it("is truncated by position", () => {
     const index = new OffsetIndex(0)
     for (let i = 1; i < 5; i++) index.append(i, i * 100)
     index.truncateTo(300)
@@ -47,7 +47,7 @@ describe("TimeIndex", () => {
     expect(hex(index.bytes)).toBe("0000018bcfe5680000000005")
   })
 
-  it("says from where to search", () => {
+  it("returns where to start searching", () => {
     const index = new TimeIndex(0)
     index.maybeAppend(100, 5)
     index.maybeAppend(200, 9)

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest"
 const of = (...pairs: Array<number>) => LeaderEpochs.fromPairs(pairs)
 
 describe("LeaderEpochs", () => {
-  it("answers OffsetForLeaderEpoch as Kafka does", () => {
+  it("responds to OffsetForLeaderEpoch as Kafka does", () => {
     const epochs = of(2, 0, 4, 10, 7, 30)
     expect(epochs.endOffsetFor(7, 50)).toEqual({ leaderEpoch: 7, endOffset: 50 })
     expect(epochs.endOffsetFor(4, 50)).toEqual({ leaderEpoch: 4, endOffset: 30 })
@@ -16,7 +16,7 @@ describe("LeaderEpochs", () => {
     expect(new LeaderEpochs().endOffsetFor(0, 0)).toEqual({ leaderEpoch: -1, endOffset: -1 })
   })
 
-  it("keeps the first start of an epoch and refuses one that begins before the last", () => {
+  it("keeps the first start of an epoch and rejects one that begins before the last", () => {
     const epochs = of(1, 5)
     expect(epochs.assign(1, 9)).toBe(false)
     expect(epochs.assign(0, 9)).toBe(false)
@@ -25,7 +25,7 @@ describe("LeaderEpochs", () => {
     expect([epochs.epochAt(4), epochs.epochAt(5), epochs.epochAt(99)]).toEqual([-1, 2, 2])
   })
 
-  it("a cut takes the marker at the cut with it", () => {
+  it("a truncation removes the epoch start record at that offset", () => {
     const epochs = of(1, 0, 2, 10, 3, 20)
     epochs.truncateTo(20)
     expect(epochs.toPairs()).toEqual([1, 0, 2, 10])
@@ -54,7 +54,7 @@ describe("LeaderEpochs", () => {
     }
   })
 
-  it("knows which places are in the log, markers without width included", () => {
+  it("knows which positions are in the log, including zero-width epoch start records", () => {
     const epochs = of(1, 0, 3, 10, 4, 10, 7, 30)
     expect([epochs.firstEpoch, epochs.firstStart]).toEqual([1, 0])
     expect(epochs.contains(1, 10, 50)).toBe(true)
@@ -72,7 +72,7 @@ describe("LeaderEpochs", () => {
     ])
   })
 
-  it("cuts at a place: the marker of its epoch stays, those behind it at the same offset go", () => {
+  it("truncating at a position keeps its epoch's start record and removes later ones at the same offset", () => {
     const epochs = of(1, 0, 3, 10, 4, 10, 7, 30)
     epochs.truncateToPoint(3, 10)
     expect(epochs.toPairs()).toEqual([1, 0, 3, 10])
@@ -82,7 +82,7 @@ describe("LeaderEpochs", () => {
     expect(() => of(1, 0, 3, 10).truncateToPoint(3, 9)).toThrow("before the start of the given epoch")
   })
 
-  it("gives what it forgets to the oldest epoch that is left", () => {
+  it("assigns forgotten offsets to the oldest remaining epoch", () => {
     const epochs = new LeaderEpochs()
     for (let epoch = 0; epoch <= EPOCHS_MAX; epoch++) epochs.assign(epoch, 100 + epoch)
     expect(epochs.size).toBe(EPOCHS_MAX)

@@ -12,7 +12,7 @@ import {
 } from "../../src/log/LogFrames.ts"
 
 describe("LogFrames", () => {
-  it("reads a place, and an offset alone, with the same reader", () => {
+  it("reads a position and a bare offset with the same reader", () => {
     const bytes = new Uint8Array(32).fill(0xff)
     writePointFrame(bytes, 4, 7, 2 ** 40)
     expect(readOffsetFrame(bytes, 4)).toBe(2 ** 40)
@@ -24,7 +24,7 @@ describe("LogFrames", () => {
     expect(readPointFrameEpoch(bytes, 4, OFFSET_FRAME_BYTES)).toBe(-1)
   })
 
-  it("reads markers in order", () => {
+  it("reads epoch start records in order", () => {
     const bytes = new Uint8Array(3 + 2 * MARKER_FRAME_BYTES)
     writeMarkerFrame(bytes, 3, 1, 10)
     writeMarkerFrame(bytes, 3 + MARKER_FRAME_BYTES, 2, 2 ** 41)

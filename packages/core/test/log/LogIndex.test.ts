@@ -96,7 +96,7 @@ describe("LogIndex", () => {
     )
   })
 
-  it("takes no memory when empty and gives it back", () => {
+  it("uses no memory when empty, and releases memory", () => {
     const index = new LogIndex()
     expect(index.memoryBytes).toBe(0)
     for (let i = 0; i < 1000; i++) index.append(i, i + 1, i * 100, 90, 0)

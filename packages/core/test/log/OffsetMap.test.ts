@@ -32,7 +32,7 @@ describe("OffsetMap", () => {
     expect([0, long.length, long.length - 1, 5, 6].map((n) => map.get(long, 0, n))).toEqual([1, 2, 3, 4, -1])
   })
 
-  it("stays within its memory, says when it is full, and still takes keys that it knows", () => {
+  it("stays within its memory, reports when it is full, and still updates known keys", () => {
     for (const memory of [4_096, 65_536, 1_000_000]) {
       const map = new OffsetMap(memory, 0, Number.MAX_SAFE_INTEGER, 1)
       let taken = 0
@@ -46,7 +46,7 @@ describe("OffsetMap", () => {
     }
   })
 
-  it("makes no more slots than there are keys to come", () => {
+  it("allocates no more slots than the expected number of keys", () => {
     expect(new OffsetMap(128 << 20, 0, 100, 1).memoryBytes).toBeLessThan(10_000)
   })
 
@@ -56,11 +56,11 @@ describe("OffsetMap", () => {
     expect(() => map.put(key("a"), 0, 1, 4)).toThrow("must increase")
   })
 
-  it("has room for ten million keys in the default memory: a further pass would read the whole log again", () => {
+  it("holds ten million keys in the default memory, since another pass would reread the whole log", () => {
     expect(new OffsetMap(128 << 20, 0, 20_000_000, 1).sizeMax).toBeGreaterThan(10_000_000)
   })
 
-  it("knows keys by fingerprints that meet no more often than chance has it, in each of their words", () => {
+  it("uses fingerprints whose words collide no more often than chance", () => {
     const families: ReadonlyArray<readonly [string, (i: number) => Uint8Array]> = [
       ["decimal", (i) => key(`key-${i}`)],
       ["big-endian", (i) => Uint8Array.of(0, 0, 0, 0, i >>> 24, i >>> 16, i >>> 8, i)],

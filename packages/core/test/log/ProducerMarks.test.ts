@@ -33,7 +33,7 @@ const step = fc.record({
   amount: fc.nat({ max: 15 })
 })
 
-test("after cuts and restarts it is the state of the log that is left, and a short cut needs no log", () => {
+test("matches the remaining log after truncations and restarts, and a short truncation needs no log read", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120, size: "max" }), (steps) => {
       const state = new ProducerState()
@@ -80,13 +80,13 @@ test.each([
   expect(shown(state)).toEqual(shown(told(log.slice(0, -1))))
 })
 
-test("a cut of more markers than are remembered asks for the log", () => {
+test("truncating more markers than are remembered requires reading the log", () => {
   const log = Array.from({ length: 20 }, (_, epoch) => marker(1, epoch))
   expect(told(log).truncateTo(21 - MARKS_REMEMBERED)).toBe(true)
   expect(told(log).truncateTo(20 - MARKS_REMEMBERED)).toBe(false)
 })
 
-test("the last pair of a producer is its coordinator's epoch, and a state that has no others is read", () => {
+test("a producer's last pair is its coordinator epoch, and a state with no other pairs can be read", () => {
   const state = told([records(1, 3, 0), marker(1, 4, 6), records(1, 4, 0), marker(1, 5, 7)])
   const bytes = state.transactions.encode()
   expect([readInt64(bytes, bytes.length - 16), readInt64(bytes, bytes.length - 8)]).toEqual([1, 7])

@@ -60,7 +60,7 @@ describe("ProducerState", () => {
     }
   })
 
-  it("answers each of the last five batches with its original offsets and refuses older ones", () => {
+  it("acknowledges each of the last five batches with its original offsets and rejects older ones", () => {
     const state = appendedTo(
       new ProducerState(),
       [0, 2, 4, 6, 8, 10].map((sequence) => [0, sequence, 2] as const)
@@ -74,7 +74,7 @@ describe("ProducerState", () => {
     expect(state.check(batch(0, 10, 1), 0, 0).errorCode).toBe(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
   })
 
-  it("demands the next sequence, which after 2^31-1 is 0", () => {
+  it("requires the next sequence, which wraps from 2^31-1 to 0", () => {
     const state = appendedTo(new ProducerState(), [[0, MAX - 1, 2]])
     expect(state.check(batch(0, 0, 1), 0, 0)).toEqual({ errorCode: ErrorCode.NONE, duplicate: undefined })
     expect(state.check(batch(0, 1, 1), 0, 0).errorCode).toBe(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
@@ -92,7 +92,7 @@ describe("ProducerState", () => {
     expect(state.check(batch(4, 9, 1), 0, 0).errorCode).toBe(ErrorCode.INVALID_PRODUCER_EPOCH)
   })
 
-  it("a sequence of the old epoch is no duplicate in the new one", () => {
+  it("a sequence of the old epoch is not a duplicate in the new one", () => {
     const state = appendedTo(new ProducerState(), [
       [0, 0, 1],
       [0, 1, 1],
@@ -101,7 +101,7 @@ describe("ProducerState", () => {
     expect(state.check(batch(1, 1, 1), 0, 0)).toEqual({ errorCode: ErrorCode.NONE, duplicate: undefined })
   })
 
-  it("forgets producers that were silent for the expiration time", () => {
+  it("expires producers that were idle for the expiration time", () => {
     const state = new ProducerState(() => 1000)
     state.appended(batch(0, 0, 1), 0, 0, 5000)
     expect(state.check(batch(0, 7, 1), 0, 5999).errorCode).toBe(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
@@ -112,7 +112,7 @@ describe("ProducerState", () => {
     expect(state.size).toBe(0)
   })
 
-  it("begins anew with an expired producer that comes back, whatever its epoch was", () => {
+  it("starts from scratch with an expired producer that returns, whatever its epoch was", () => {
     const state = new ProducerState(() => 1000)
     state.appended(batch(5, 0, 1), 0, 0, 0)
     expect(state.check(batch(3, 7, 1), 0, 1000).errorCode).toBe(ErrorCode.NONE)
@@ -121,7 +121,7 @@ describe("ProducerState", () => {
     expect(state.size).toBe(1)
   })
 
-  it("forgets nobody for another one, and refuses who would be one too many", () => {
+  it("never evicts a producer, and rejects a new one over the limit", () => {
     const budget = new ProducerBudget(3)
     const [state, other] = [new ProducerState(() => 1000, budget), new ProducerState(() => 1000, budget)]
     state.appended(batch(0, 0, 1, 1), 0, 0, 0)
@@ -139,7 +139,7 @@ describe("ProducerState", () => {
     expect(budget.used).toBe(0)
   })
 
-  it("remembers a hundred thousand producers within 9 MB, and gives it back", () => {
+  it("remembers a hundred thousand producers within 9 MB, and releases the memory", () => {
     const state = new ProducerState(() => 1000)
     const producers = 100_000
     const bytes = batch(0, 0, 1)
@@ -202,7 +202,7 @@ describe("ProducerState", () => {
     )
   })
 
-  it("counts a batch once that it is told of twice", () => {
+  it("counts a batch once if it is reported twice", () => {
     const state = new ProducerState()
     const log = Array.from({ length: 9 }, (_, i) => batch(0, i, 1))
     for (const [offset, bytes] of log.entries()) state.appended(bytes, 0, offset, 0)
@@ -211,7 +211,7 @@ describe("ProducerState", () => {
     expect(state.encode()).toEqual(encoded)
   })
 
-  it("rewinds with the log, also across a change of epoch, and says when the log is needed", () => {
+  it("rewinds with the log, even across an epoch change, and reports when it must read the log", () => {
     const log = [
       [0, 0, 1],
       [0, 1, 1],
@@ -231,7 +231,7 @@ describe("ProducerState", () => {
     expect(long.truncateTo(3)).toBe(false)
   })
 
-  it("a marker that is cut takes the epoch along that it brought, so that it may come again", () => {
+  it("truncating a marker undoes its epoch bump, so that it can be written again", () => {
     const state = new ProducerState()
     const options = { producerId: PRODUCER, producerEpoch: 3, baseSequence: 0, transactional: true }
     state.appended(buildBatch([{ timestamp: 1, value: null }], options), 0, 0, 0)
@@ -242,7 +242,7 @@ describe("ProducerState", () => {
     expect([state.epochOf(PRODUCER), state.transactions.firstOffsetOf(PRODUCER)]).toEqual([3, 0])
   })
 
-  it("after any log and any cut: the state of the log that is left, unless it says otherwise", () => {
+  it("matches the remaining log after any truncation, unless it asks for a rebuild", () => {
     const batches = fc.array(
       fc.record({ producer: fc.integer({ min: 1, max: 3 }), bump: fc.integer({ min: 0, max: 9 }) }),
       {

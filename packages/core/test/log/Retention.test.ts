@@ -32,7 +32,7 @@ describe("planRetention", () => {
     expect(plan({ retentionMs: 0 }, 1e9, 0, 9)).toBe(0)
   })
 
-  it("never moves the start back, and keeps a segment that is younger than one behind it", () => {
+  it("never moves the start back, and keeps an unexpired segment that precedes an expired one", () => {
     expect(plan({}, 0, 25)).toBe(25)
     const mixed = [segments[3]!, { ...segments[0]!, baseOffset: 40, endOffset: 50 }]
     expect(planRetention(mixed, 30, 50, { retentionMs: 1000, retentionBytes: -1 }, 4500)).toBe(30)

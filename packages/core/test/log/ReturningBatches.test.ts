@@ -6,7 +6,7 @@ const batch = (producerId: number, baseSequence: number, producerEpoch = 0) =>
   buildBatch([{ timestamp: 0, value: null }], { producerId, producerEpoch, baseSequence })
 
 describe("ReturningBatches", () => {
-  it("what was sent behind a refused batch waits for it, within an epoch", () => {
+  it("batches sent after a rejected batch wait for it, within an epoch", () => {
     const returning = new ReturningBatches()
     const waits = (producerId: number, sequence: number, epoch = 0) =>
       returning.isExpectedBefore(batch(producerId, sequence, epoch), 0, 0)
@@ -22,7 +22,7 @@ describe("ReturningBatches", () => {
     expect([waits(1, 8, 1), returning.size]).toEqual([false, 0])
   })
 
-  it("a batch that does not come again was given up", () => {
+  it("a batch that is not retried counts as abandoned", () => {
     const returning = new ReturningBatches()
     const waitsAt = (ms: number) => returning.isExpectedBefore(batch(1, 1), 0, ms)
     returning.refused(batch(1, 0), 0, 0)
@@ -34,7 +34,7 @@ describe("ReturningBatches", () => {
     ])
   })
 
-  it("markers come in no order, and of very many producers the oldest are forgotten", () => {
+  it("markers are not ordered, and the oldest of very many producers are forgotten", () => {
     const returning = new ReturningBatches()
     returning.refused(batch(1, -1), 0, 0)
     expect(returning.size).toBe(0)

@@ -35,7 +35,7 @@ describe("SegmentRolls", () => {
     expect(bases([5, -1, -1], {}, (i) => i * 1_000)).toEqual([0])
   })
 
-  it("begins one when the offset index is full, and behind lost data", () => {
+  it("starts a segment when the offset index is full, and after lost data", () => {
     expect(bases(Array(8).fill(0), { indexIntervalBytes: 150, segmentIndexBytes: 16 })).toEqual([0, 5])
     const rolls = new SegmentRolls(1)
     for (const base of [0, 1, 7]) rolls.add(base, base + 1, 10, 0, LIMITS, 0)

@@ -53,7 +53,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ _tag: fc.constant("restart" as const) }) }
 )
 
-test("tells what a reading of the whole log tells", () => {
+test("agrees with a full read of the log", () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 80, size: "max" }), (steps) => {
       let table = new TransactionTable()
@@ -107,7 +107,7 @@ test("tells what a reading of the whole log tells", () => {
   )
 })
 
-test("a cut below what was committed must be followed by a reading of the log", () => {
+test("a truncation below the committed offset requires rereading the log", () => {
   const table = new TransactionTable()
   table.wrote(1, 0)
   table.ended({ producerId: 1, producerEpoch: 0, committed: true, coordinatorEpoch: 1, timestamp: 0 }, 1)
@@ -115,7 +115,7 @@ test("a cut below what was committed must be followed by a reading of the log", 
   expect(table.truncateTo(1)).toBe(false)
 })
 
-test("what lies below the log start is forgotten, and what is told twice counts once", () => {
+test("forgets entries below the log start, and counts a repeated entry once", () => {
   const table = new TransactionTable()
   const abort = { producerId: 1, producerEpoch: 0, committed: false, coordinatorEpoch: 3, timestamp: 0 }
   table.wrote(1, 0)
@@ -128,7 +128,7 @@ test("what lies below the log start is forgotten, and what is told twice counts 
   expect(table.aborted.map(brief)).toEqual(["1@5"])
 })
 
-test("tells those who have read before that aborted transactions have gone since", () => {
+test("notifies earlier readers that aborted transactions have been removed since", () => {
   const table = new TransactionTable()
   const abort = (producerId: number, offset: number) => {
     const marker = { producerId, producerEpoch: 0, committed: false, coordinatorEpoch: 0, timestamp: 0 }

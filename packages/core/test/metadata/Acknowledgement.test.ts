@@ -10,7 +10,7 @@ it("membership and replica counts need a quorum, though they are stored as confi
   expect(acksOf(wantedReplicasCommand("id", 2), "leader")).toBe("quorum")
 })
 
-it("only what may be lost without harm is answered after the leader's fsync (rule 27)", () => {
+it("only commands that can safely be lost are acknowledged after the leader's fsync (rule 27)", () => {
   fc.assert(
     fc.property(command, (one) => {
       expect(acksOf(one, "quorum")).toBe("quorum")

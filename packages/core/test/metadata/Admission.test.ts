@@ -5,7 +5,7 @@ import { replay } from "../../src/metadata/Replay.ts"
 import { standingCommand } from "../../src/metadata/Standing.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 
-it("rejects a delayed order to leave for a node that has left and was added again", () => {
+it("rejects a delayed decommission request for a node that has left and was added again", () => {
   const { image } = replay(emptyImage("cluster"), standingCommand(1, "member"), 0)
   expect(refusedAdmission(image, standingCommand(1, "leaving"))).toMatchObject({
     _tag: "Rejected",

@@ -36,8 +36,8 @@ const PRECEDENCE: ReadonlyArray<QuotaEntity> = [
   [["client-id", null]]
 ]
 
-describe("the quota in force", () => {
-  it("is the closest that is set, at every step of Kafka's order", () => {
+describe("the effective quota", () => {
+  it("is the most specific one that is set, at every step of Kafka's precedence", () => {
     let image = replayAll(PRECEDENCE.map((entity, i) => set(entity, i + 1)))
     for (const [i, entity] of PRECEDENCE.entries()) {
       const found = quotaOf(image, client, "producer_byte_rate")
@@ -54,7 +54,7 @@ describe("the quota in force", () => {
     expect(quotaOf(image, client, "request_percentage")).toBeUndefined()
   })
 
-  it("counts the use of a default apart for each client, and of a user together for all client ids", () => {
+  it("tracks a default separately per client, and a user's quota across all client ids", () => {
     const image = replayAll([set([["user", null]], 5)])
     const bucketOf = (user: string, clientId: string) =>
       quotaOf(image, { user, clientId, ip: "" }, "producer_byte_rate")?.bucket
@@ -62,7 +62,7 @@ describe("the quota in force", () => {
     expect(bucketOf("u", "c")).not.toBe(bucketOf("v", "c"))
   })
 
-  it("of connections goes by the address alone", () => {
+  it("for connections depends only on the address", () => {
     const key = "connection_creation_rate"
     const image = replayAll([
       set([["ip", null]], 7, key),

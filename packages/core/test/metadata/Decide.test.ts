@@ -63,21 +63,21 @@ describe("placement", () => {
     ])
   })
 
-  it("has its followers take turns as the first, so that they share what a dead node has led", () => {
+  it("rotates the first follower, so that the followers share a failed leader's partitions", () => {
     const topics = Array.from({ length: 12 }, (_, start) => place(brokers(1, 2, 3), 1, 3, start))
     for (const partitions of [place(brokers(1, 2, 3), 12, 3, 0), topics.flat()]) {
       expect(partitions.filter(({ leader }) => leader === 1).map(({ replicas }) => replicas[1])).toEqual([2, 3, 2, 3])
     }
   })
 
-  it("uses one broker of each rack before a second of any", () => {
+  it("uses one broker from each rack before a second from any", () => {
     const racked = [1, 2, 3, 4, 5, 6].map((nodeId) => ({ nodeId, rack: nodeId <= 3 ? "a" : nodeId <= 5 ? "b" : "c" }))
     for (const { replicas } of place(racked, 12, 3, 0)) {
       expect(new Set(replicas.map((id) => racked[id - 1]!.rack)).size, String(replicas)).toBe(3)
     }
   })
 
-  it("gives a fenced broker a replica where the live ones are too few, but never the lead nor a majority", () => {
+  it("uses a fenced broker if too few are live, but never as the leader or for a majority", () => {
     const racked = [1, 2, 3, 4, 5].map((nodeId) => ({ nodeId, rack: nodeId <= 3 ? "a" : "b", fenced: nodeId > 3 }))
     const away = brokers(1, 2, 3).map((one) => ({ ...one, fenced: one.nodeId === 3 }))
     expect(place(away, 3, 3, 0)).toEqual([
@@ -98,7 +98,7 @@ describe("placement", () => {
     expect(placeReplacement(brokers(1, 2), brokers(1, 2), 0)).toBe(undefined)
   })
 
-  it("gives distinct replicas, a majority of them live where that can be, and spreads leaders evenly", () => {
+  it("assigns distinct replicas, a majority of them live if possible, and spreads leaders evenly", () => {
     const anyBroker = fc.record({
       nodeId: fc.nat(50),
       rack: fc.option(fc.constantFrom("a", "b"), { nil: null }),
@@ -159,7 +159,7 @@ describe("creating a topic", () => {
     expect(messageOf(1, asleep)).toBe("Unable to replicate the partition 1 time(s): All brokers are currently fenced.")
   })
 
-  it("goes on round the ring with the next topic", () => {
+  it("continues around the ring with the next topic", () => {
     const first = decide({ replicationFactor: 1 }, three)
     if (Result.isFailure(first)) throw new Error(first.failure.message)
     const image = replay(three, first.success, three.offset).image
@@ -204,14 +204,14 @@ describe("creating a topic", () => {
     expect(code(request)).toBe(errorCode)
   })
 
-  it("refuses unequal replica sets, and an assignment to fenced brokers only", () => {
+  it("rejects unequal replica sets, and an assignment to fenced brokers only", () => {
     expect(code(assigned([1, 2], [3]), three)).toBe(ErrorCode.INVALID_REPLICA_ASSIGNMENT)
     const fenced = replayAll([register(1), { _tag: "FenceNode", nodeId: 1, incarnation: 1, fenced: true }])
     expect(code(assigned([1]), fenced)).toBe(ErrorCode.INVALID_REPLICA_ASSIGNMENT)
     expect(code({}, fenced)).toBe(ErrorCode.INVALID_REPLICATION_FACTOR)
   })
 
-  it("refuses a name that exists, or collides with one", () => {
+  it("rejects a name that exists, or collides with one", () => {
     const made = decide({ name: "a.b" })
     if (Result.isFailure(made)) throw new Error(made.failure.message)
     const image = replay(one, made.success, one.offset).image
@@ -219,7 +219,7 @@ describe("creating a topic", () => {
     expect(code({ name: "a_b" }, image)).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION)
   })
 
-  it("takes the broker's defaults for -1", () => {
+  it("accepts the broker's defaults for -1", () => {
     const decision = decide({ numPartitions: -1, replicationFactor: -1 })
     expect(Result.isSuccess(decision) && decision.success.partitions).toEqual([{ replicas: [1], isr: [1], leader: 1 }])
   })
@@ -229,7 +229,7 @@ describe("creating a topic", () => {
     expect(Result.isSuccess(decision) && decision.success.internal).toBe(true)
   })
 
-  it("never decides what replay would refuse on the same image", () => {
+  it("never decides what replay would reject on the same image", () => {
     fc.assert(
       fc.property(
         fc.constantFrom("a", "a.b", "a_b", "..", "ok-1", "é"),
@@ -264,7 +264,7 @@ describe("more partitions", () => {
   const codeOf = (decision: ReturnType<typeof more>) =>
     Result.isFailure(decision) ? decision.failure.errorCode : ErrorCode.NONE
 
-  it("keep the replication factor and go on round the ring", () => {
+  it("keep the replication factor and continue around the ring", () => {
     const decision = more(4)
     expect(Result.isSuccess(decision) && decision.success).toEqual({
       _tag: "CreatePartitions",
@@ -277,7 +277,7 @@ describe("more partitions", () => {
     })
   })
 
-  it("are refused when they are none, fewer, or assigned wrongly", () => {
+  it("are rejected if the count does not grow or the assignment is invalid", () => {
     expect(codeOf(more(2))).toBe(ErrorCode.INVALID_PARTITIONS)
     expect(codeOf(more(1))).toBe(ErrorCode.INVALID_PARTITIONS)
     expect(
@@ -339,13 +339,13 @@ describe("altering configs", () => {
     expect(codeOf(alter(changes))).toBe(errorCode)
   })
 
-  it("refuses unknown topics, illegal names and unknown resource types", () => {
+  it("rejects unknown topics, illegal names and unknown resource types", () => {
     expect(codeOf(alter([], 2, "nope"))).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     expect(codeOf(alter([], 2, "a b"))).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION)
     expect(codeOf(alter([], 8, "1"))).toBe(ErrorCode.INVALID_REQUEST)
   })
 
-  it("keeps APPEND where there is an override, and resolves it where the list is inherited", () => {
+  it("keeps APPEND if there is an override, and resolves it if the list is inherited", () => {
     expect(changesOf(alter([["cleanup.policy", 2, "delete"]]))).toEqual([
       { name: "cleanup.policy", op: 2, value: "delete" }
     ])
@@ -354,7 +354,7 @@ describe("altering configs", () => {
     ])
   })
 
-  it("changes a broker's dynamic keys only, its own ones not for all brokers", () => {
+  it("changes only dynamic broker keys, and per-broker keys not cluster-wide", () => {
     expect(codeOf(alter([["log.retention.ms", 0, "1"]], 4, "1"))).toBe(ErrorCode.NONE)
     expect(codeOf(alter([["log.retention.ms", 0, "1"]], 4, ""))).toBe(ErrorCode.NONE)
     expect(codeOf(alter([["node.id", 0, "2"]], 4, "1"))).toBe(ErrorCode.INVALID_REQUEST)
@@ -365,7 +365,7 @@ describe("altering configs", () => {
 })
 
 describe("elections after a restart", () => {
-  it("give a new epoch to what was elected before the registration, once", () => {
+  it("give a new epoch, once, to leaders elected before the registration", () => {
     const made = decide({})
     if (Result.isFailure(made)) throw new Error(made.failure.message)
     let image = replay(one, made.success, one.offset).image

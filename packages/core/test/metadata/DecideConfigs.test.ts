@@ -31,7 +31,7 @@ const refusal = (decision: ReturnType<typeof alter>) => (Result.isFailure(decisi
 const set = (name: string, value: string): Change => [name, 0, value]
 
 describe("a broker's configs", () => {
-  it("may hold keys that nobody knows, for plugins", () => {
+  it("may hold unknown keys, for plugins", () => {
     expect(refusal(alter(4, "1", set("plugin.key", "x")))).toBeUndefined()
     expect(refusal(alter(4, "", set("plugin.key", "x")))).toBeUndefined()
   })
@@ -60,7 +60,7 @@ describe("a broker's configs", () => {
     expect(refusal(alter(4, "", ...changes))?.message).toMatch(/must be greater than or equal to/)
   })
 
-  it("of one broker are judged together with those of all", () => {
+  it("for one broker are validated together with the cluster-wide ones", () => {
     const set10 = alter(4, "", set("log.cleaner.min.compaction.lag.ms", "10"))
     if (Result.isFailure(set10)) throw new Error(set10.failure.message)
     const changed = replay(image, set10.success, image.offset).image
@@ -74,7 +74,7 @@ describe("a broker's configs", () => {
     expect(Result.isSuccess(decideReplaceConfigs(request, image, broker))).toBe(true)
   })
 
-  it("are refused at the start too when they contradict each other", () => {
+  it("are rejected at the start too when they contradict each other", () => {
     const made = makeBrokerConfig("standalone", [["group.consumer.session.timeout.ms", "1000"]])
     expect(Result.isFailure(made) && made.failure).toEqual([
       "group.consumer.session.timeout.ms (1000) must be greater than or equal to group.consumer.min.session.timeout.ms (45000)."
@@ -86,19 +86,19 @@ describe("a broker's configs", () => {
     expect(Result.isFailure(heartbeat) && heartbeat.failure[0]).toMatch(/must be less than/)
   })
 
-  it("are no secrets: those need a listener", () => {
+  it("cannot be secrets without a listener prefix", () => {
     expect(refusal(alter(4, "1", set("ssl.keystore.password", "x")))?.message).toContain("only per-listener")
   })
 })
 
-describe("what one request may ask of a resource", () => {
-  it("is bounded in keys", () => {
+describe("one request's changes to a resource", () => {
+  it("are limited in the number of keys", () => {
     const keys = (count: number) => Array.from({ length: count }, (_, i): Change => [`k${i}`, 1, null])
     expect(refusal(alter(2, "t", ...keys(KEYS_A_RESOURCE_MAX)))).toBeUndefined()
     expect(refusal(alter(2, "t", ...keys(KEYS_A_RESOURCE_MAX + 1)))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
   })
 
-  it("is bounded in the length of values and keys", () => {
+  it("are limited in the length of values and keys", () => {
     const long = "x".repeat(VALUE_BYTES_MAX + 1)
     expect(refusal(alter(2, "t", set("leader.replication.throttled.replicas", long)))?.errorCode).toBe(
       ErrorCode.INVALID_CONFIG
@@ -113,7 +113,7 @@ describe("what one request may ask of a resource", () => {
     }
   })
 
-  it("is bounded in the length of a list that grows", () => {
+  it("are limited in the length of a growing list", () => {
     const pairs = (from: number) => Array.from({ length: 3_500 }, (_, i) => `${from + i}:1`).join(",")
     const first = alter(2, "t", ["leader.replication.throttled.replicas", 2, pairs(1_000)])
     if (Result.isFailure(first)) throw new Error(first.failure.message)
@@ -126,12 +126,12 @@ describe("what one request may ask of a resource", () => {
     expect(refusal(decideAlterConfigs(more, grown, broker))?.errorCode).toBe(ErrorCode.INVALID_CONFIG)
   })
 
-  it("counts bytes, not characters", () => {
+  it("are measured in bytes, not characters", () => {
     expect(isTooLong("\u20ac".repeat(10_922))).toBe(false)
     expect(isTooLong("\u20ac".repeat(10_923))).toBe(true)
   })
 
-  it("is bounded in how many unknown keys a broker keeps", () => {
+  it("are limited in how many unknown keys a broker keeps", () => {
     const keys = (from: number, count: number) =>
       Array.from({ length: count }, (_, i) => set(`plugin.${from + i}`, "x"))
     const first = alter(4, "", ...keys(0, 1000))
@@ -142,7 +142,7 @@ describe("what one request may ask of a resource", () => {
     expect(refusal(decideAlterConfigs(more, image, broker))).toBeUndefined()
   })
 
-  it("is shown in messages short and without control characters", () => {
+  it("appear in messages shortened and without control characters", () => {
     expect(shown("a\u0000\u001b[31m\u202eb\n")).toBe("a\\u0000\\u001b[31m\\u202eb\\u000a")
     expect(shown("x".repeat(10_000)).length).toBeLessThan(300)
     const message = refusal(alter(2, "t", set("compression.type", `${"z".repeat(5000)}\u0007`)))?.message ?? ""
@@ -158,7 +158,7 @@ describe("replacing a set", () => {
       broker
     )
 
-  it("removes what is not named, and only what is there", () => {
+  it("removes only the existing keys that are not named", () => {
     const decided = replace([["segment.ms", "5"]])
     expect(Result.isSuccess(decided) && decided.success.changes).toEqual([
       { name: "retention.ms", op: 1, value: null },
@@ -168,7 +168,7 @@ describe("replacing a set", () => {
     expect(Result.isSuccess(same) && same.success.changes).toEqual([{ name: "retention.ms", op: 0, value: "8" }])
   })
 
-  it("refuses null, duplicates and bad values", () => {
+  it("rejects null, duplicates and bad values", () => {
     expect(refusal(replace([["retention.ms", null]]))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
     expect(
       refusal(

@@ -20,7 +20,7 @@ const registered = (image = emptyImage("c"), nodeId = 1, incarnation = 1, knows 
     image.offset
   ).image
 
-it("a command waits for the last node that does not know it", () => {
+it("a new command waits until the last node supports it", () => {
   const command = { _tag: "CreateAcls", acls: [] } as const
   const mixed = registered(registered(registered(), 3, 1, false), 2, 1, false)
   expect(nodesWithout(mixed, command)).toEqual([2, 3])

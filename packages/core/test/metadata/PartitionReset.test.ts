@@ -32,7 +32,7 @@ const decide = (image: MetadataImage) => decideReset(image, image.topic("t")!, p
 const commandOf = (image: MetadataImage) => Result.getOrThrow(decide(image)).command
 const refusalOf = (image: MetadataImage) => Result.getOrThrow(Result.flip(decide(image))).message
 
-it("waits for every replica, and then moves back to all of them", () => {
+it("waits forevery replica, and then moves back to all of them", () => {
   const oneLost = after(clusterWith([1, 2]), wipe(1))
   expect(refusalOf(oneLost)).toContain("Node 2 is running")
   expect(refusalOf(after(oneLost, fence(2)))).toContain("Node 2 is down")

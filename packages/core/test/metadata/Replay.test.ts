@@ -53,7 +53,7 @@ const to = (leader: number, leaderEpoch: number, directoryId = `dir${leader}`) =
 })
 
 describe("replay", () => {
-  it("makes a topic with all of its partitions by one command, and tells it by name and id", () => {
+  it("creates a topic with all its partitions in one command, and finds it by name and id", () => {
     const { image, delta, result } = apply(emptyImage("c"), create("t", 0, 3))
     const topic = image.topic("t")!
     expect(result).toEqual({ _tag: "Applied" })
@@ -67,7 +67,7 @@ describe("replay", () => {
     expect([image.offset, image.nextStream, image.topicCount]).toEqual([1, 4, 1])
   })
 
-  it("refuses what was overtaken by another command, and changes nothing but the offset", () => {
+  it("rejects a command that another has overtaken, and changes only the offset", () => {
     const image = replayAll([create("a.b", 0)])
     const cases: ReadonlyArray<readonly [Command, number]> = [
       [create("a.b", 1), ErrorCode.TOPIC_ALREADY_EXISTS],
@@ -93,7 +93,7 @@ describe("replay", () => {
     }
   })
 
-  it("lets a deleted name be used again, under another id and other streams", () => {
+  it("lets a deleted name be reused, with a new topic id and log ids", () => {
     const image = replayAll([create("t", 0), { _tag: "DeleteTopic", topicId: topicIdOf(0) }, create("t", 1)])
     expect(image.topic("t")).toMatchObject({ topicId: topicIdOf(1), partitions: [{ stream: 2 }] })
     expect(image.topicById(topicIdOf(0))).toBe(undefined)
@@ -105,7 +105,7 @@ describe("replay", () => {
     expect(apply(image, create("a_b", 1)).result).toEqual({ _tag: "Applied" })
   })
 
-  it("refuses a restored copy of a disk, which counts to the start that the lost process was", () => {
+  it("rejects a restored disk copy that reaches the same start count as the lost process", () => {
     const random = new Prng(1)
     const lost = incarnationOf(8, random)
     for (let i = 0; i < 100; i++) {
@@ -123,7 +123,7 @@ describe("replay", () => {
     })
   })
 
-  it("takes a registration of a newer incarnation, refuses an older one (restored disk)", () => {
+  it("accepts a newer incarnation's registration, and rejects an older one (restored disk)", () => {
     const image = replayAll([register(1, 5), register(1, 6)])
     expect(image.brokers.get(1)).toMatchObject({ incarnation: 6, registeredAt: 2, fenced: false })
     expect(apply(image, register(1, 5)).result).toMatchObject({ errorCode: ErrorCode.DUPLICATE_BROKER_REGISTRATION })
@@ -149,7 +149,7 @@ describe("replay", () => {
     expect(apply(image, op({ election: to(9, 1) })).result).toEqual(refused)
   })
 
-  it("raises the config version with each change of the counted replicas and each learner that comes, not with one that goes", () => {
+  it("bumps the config version when the counted replicas change or a learner is added, but not when one is removed", () => {
     const image = replayAll([create("t", 0)])
     const learner = apply(image, op({ replicas: [1, 2, 3], adding: [3] })).image
     expect(learner.topic("t")!.partitions[0]!.configVersion).toBe(1)
@@ -204,7 +204,7 @@ describe("replay", () => {
     )
   })
 
-  it("keeps names, ids and streams consistent, whatever comes", () => {
+  it("keeps names, topic ids and log ids consistent under any commands", () => {
     fc.assert(
       fc.property(commands, (list) => {
         const image = replayAll(list)
@@ -234,7 +234,7 @@ describe("command ids", () => {
     count: 10
   })
 
-  it("make a repeated command answer what its first application answered, and change nothing (rule 29)", () => {
+  it("make a repeated command return its first result and change nothing (rule 29)", () => {
     const first = apply(emptyImage("c"), allocate("n1-1-7"))
     const again = apply(first.image, allocate("n1-1-7"))
     expect(again.result).toEqual(first.result)

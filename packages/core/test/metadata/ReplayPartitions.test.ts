@@ -56,13 +56,13 @@ describe("elections", () => {
     expect(applies(learning, elect(4))).toBe(false)
   })
 
-  it("may say that nobody leads, whoever is live", () => {
+  it("may elect no leader, whichever nodes are live", () => {
     const fenced = replayAll([fence(1), fence(2), fence(3)], three)
     expect(apply(fenced, elect(-1, 1, ""))).toMatchObject({ leader: -1, leaderEpoch: 1, isr: [] })
     expect(leaderReplica(apply(fenced, elect(-1, 1, "")))).toBe(null)
   })
 
-  it("say whether they were unclean, until the next one (rule 21)", () => {
+  it("record whether they were unclean, until the next election (rule 21)", () => {
     expect(apply(three, elect(2, 1, "d2", true)).unclean).toBe(true)
     const next: PartitionOp = {
       ...(op({}) as { ops: ReadonlyArray<PartitionOp> }).ops[0]!,
@@ -101,13 +101,13 @@ describe("changes of the replica set (rule 17)", () => {
     expect(applies(three, op(change))).toBe(false)
   })
 
-  it("do not apply while nobody leads: nobody has confirmed", () => {
+  it("do not apply without a leader to confirm them", () => {
     const offline = replayAll([elect(-1, 1, "")], three)
     const change = (op({ replicas: [1, 2] }) as { ops: ReadonlyArray<PartitionOp> }).ops[0]!
     expect(applies(offline, { _tag: "PartitionOps", ops: [{ ...change, expectedEpoch: 1 }] })).toBe(false)
   })
 
-  it("keep the target until it is taken away", () => {
+  it("keep the target until it is cleared", () => {
     const moving = replayAll([op({ target: [4, 2, 3], removing: [1] })], three)
     expect(moving.topic("t")!.partitions[0]).toMatchObject({ target: [4, 2, 3], removing: [1], configVersion: 0 })
     expect(apply(moving, op({ target: [], removing: [] }))).toMatchObject({ target: [], removing: [] })
@@ -115,7 +115,7 @@ describe("changes of the replica set (rule 17)", () => {
 })
 
 describe("directories (rule 18)", () => {
-  it("are those of the nodes when the replica was made, and stay", () => {
+  it("are fixed when the replica is created", () => {
     const image = replayAll([register(2, 2, "wiped")], three)
     expect(countedReplicas(image.topic("t")!.partitions[0]!)).toEqual([
       { node: 1, directoryId: "d1" },
@@ -128,7 +128,7 @@ describe("directories (rule 18)", () => {
     expect(apply(image, op({ replicas: [1, 3] })).directories).toEqual(["d1", "d3"])
   })
 
-  it("are new when a replica was removed and comes again", () => {
+  it("are new when a replica is removed and added again", () => {
     const removed = replayAll([register(2, 2, "wiped"), op({ replicas: [1, 3] })], three)
     const change = (op({ replicas: [1, 3, 2], adding: [2] }) as { ops: ReadonlyArray<PartitionOp> }).ops[0]!
     const added = apply(removed, { _tag: "PartitionOps", ops: [{ ...change, expectedConfigVersion: 1 }] })
@@ -144,7 +144,7 @@ describe("directories (rule 18)", () => {
 })
 
 describe("nodes", () => {
-  it("that are fenced are in no in-sync set, also when a report is late (rule 30)", () => {
+  it("that are fenced are in no in-sync set, even after a late report (rule 30)", () => {
     const { image, delta } = replay(three, fence(2), three.offset)
     expect(image.topic("t")!.partitions[0]!.isr).toEqual([1, 3])
     expect(delta.partitionsChanged.map(({ partition }) => partition)).toEqual([0])
@@ -152,7 +152,7 @@ describe("nodes", () => {
     expect(apply(image, fence(2, false), op({ isr: [1, 2, 3] })).isr).toEqual([1, 2, 3])
   })
 
-  it("register once an incarnation: again from the same directory is the same process, from another one is not (rule 20)", () => {
+  it("register once per incarnation: a repeat is the same process only from the same directory (rule 20)", () => {
     const again = replayAll([register(1)], three)
     expect(again.brokers.get(1)!.registeredAt).toBe(three.brokers.get(1)!.registeredAt)
     expect(replay(three, register(1, 1, "other"), three.offset).result).toMatchObject({
@@ -161,7 +161,7 @@ describe("nodes", () => {
     expect(replayAll([register(1, 2)], three).brokers.get(1)!.registeredAt).toBe(three.offset + 1)
   })
 
-  it("are not forgotten while they hold replicas: an old copy of the disk would come back unseen (rule 18)", () => {
+  it("are not unregistered while they hold replicas, or an old disk copy could return unnoticed (rule 18)", () => {
     const gone: Command = { _tag: "UnregisterNode", nodeId: 2 }
     expect(replay(three, gone, three.offset).result).toMatchObject({ errorCode: ErrorCode.INVALID_REQUEST })
     expect(applies(replayAll([op({ replicas: [1, 3] })], three), gone)).toBe(true)
@@ -169,7 +169,7 @@ describe("nodes", () => {
   })
 })
 
-describe("whatever comes", () => {
+describe("under any commands", () => {
   it("leaders are counted, sets are sets, and everything survives a snapshot", () => {
     fc.assert(
       fc.property(commands, (list) => {

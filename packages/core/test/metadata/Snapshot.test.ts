@@ -54,7 +54,7 @@ describe("snapshots", () => {
     )
   })
 
-  it("stand for the log before them: a replay from a snapshot anywhere ends in the same bytes", () => {
+  it("replace the log before them: replaying from any snapshot ends in the same bytes", () => {
     fc.assert(
       fc.property(commands, commands, (before, after) => {
         const whole = replayAll(after, replayAll(before))
@@ -73,7 +73,7 @@ describe("snapshots", () => {
     )
   })
 
-  it("of version 1 say nothing of directories: replicas lie where their nodes are registered", () => {
+  it("of version 1 have no directories, so replicas use their nodes' registered ones", () => {
     const partition = [1, [1, 2], [1], 1, 3, 0, [], [], 7]
     const broker = [1, 4, "d", [], null, false, 5]
     const image = decodeSnapshot(
@@ -89,7 +89,7 @@ describe("snapshots", () => {
     expect([[...image.groupConfigs], [...image.clientMetrics], [...image.clientQuotas]]).toEqual([[], [], []])
   })
 
-  it("say since when a learner is one at the end of its row, where earlier releases neither write nor read", () => {
+  it("store when a learner was added at the end of its row, which earlier releases ignore", () => {
     const snapshotOf = (...addedAt: ReadonlyArray<unknown>) => {
       const partition = [1, [1, 2], [1], 1, 3, 1, [2], [], 7, ["d", "e"], false, [1, 2], ...addedAt]
       return pack([3, "c", 9, 2, 0, [], [], [], [["t", topicIdOf(0), false, [], [partition]]], [], [], [], []])
@@ -135,7 +135,7 @@ describe("snapshots", () => {
     )
   })
 
-  it("are refused when damaged or of another version", () => {
+  it("are rejected when damaged or of another version", () => {
     const bytes = encodeSnapshot(emptyImage("c"))
     expect(() => decodeSnapshot(bytes.slice(0, 5))).toThrow(MetadataFormatError)
     expect(() => decodeSnapshot(pack([5, "c"]))).toThrow(/version 5/)
@@ -166,7 +166,7 @@ describe("the image of many topics", () => {
     expect(one / many).toBeLessThan(3)
   })
 
-  it("never gives a stream number twice, also after deletions and a snapshot", () => {
+  it("never reuses a log id, even after deletions and a snapshot", () => {
     let image = replayAll([creation(1), creation(2), { _tag: "DeleteTopic", topicId: creation(2).topicId }])
     image = replay(decodeSnapshot(encodeSnapshot(image)), creation(3), image.offset).image
     expect([1, 3].map((n) => image.topic(`topic-${n}`)!.partitions[0]!.stream)).toEqual([1, 3])
@@ -197,7 +197,7 @@ describe("command bytes", () => {
     )
   })
 
-  it("of a newer version or an unknown tag are refused with a sentence", () => {
+  it("of a newer version or an unknown tag are rejected with a message", () => {
     expect(() => decodeCommand(pack([4, 2, null]))).toThrow(/version 2 of metadata command 4.*Run a newer version/)
     expect(() => decodeCommand(pack([99, 1, null]))).toThrow(/contains command 99/)
     expect(() => decodeCommand(pack([7, 1, null, []]))).toThrow(/version 1 of metadata command 7.*no longer supported/)

@@ -26,12 +26,12 @@ const moves = (before: ReadonlyArray<PlacedPartition>, placed: ReadonlyArray<Pla
   placed.reduce((sum, { replicas }, i) => sum + replicas.filter((n) => !before[i]!.replicas.includes(n)).length, 0)
 
 describe("spreading replicas", () => {
-  it("changes nothing where every node has its share", () => {
+  it("changes nothing if every node has its share", () => {
     expect(spread(nodes(3), [...topic("a", 6, 3, 3), ...topic("b", 3, 2, 3)])).toEqual([])
     expect(spread([], topic("a", 6, 3, 3))).toEqual([])
   })
 
-  it("takes the replicas of a node that is away first, where there are to be fewer", () => {
+  it("removes the replicas on a node that is down first, when reducing the replication factor", () => {
     const before = topic("a", 3, 3, 3)
     const placed = after(
       before,
@@ -59,13 +59,13 @@ describe("spreading replicas", () => {
     expect(moves(before, placed)).toBe(12)
   })
 
-  it("evens out topics of one partition by the number of all", () => {
+  it("balances single-partition topics by the total replica count", () => {
     const before = Array.from({ length: 12 }, (_, i) => topic(`t${i}`, 1, 1, 1)).flat()
     const placed = after(before, spread(nodes(3), before))
     expect([...tally(placed, (replicas) => replicas).values()]).toEqual([4, 4, 4])
   })
 
-  it("gives partitions another number of replicas, as many as there are nodes", () => {
+  it("changes the replication factor, up to the number of nodes", () => {
     const before = topic("a", 6, 1, 1)
     const placed = after(
       before,
@@ -81,7 +81,7 @@ describe("spreading replicas", () => {
     expect(moves(placed, fewer)).toBe(0)
   })
 
-  it("leaves what lies on a node that is away, keeps every partition's number and racks, and never makes it worse", () => {
+  it("leaves replicas on a down node, keeps each partition's replica count and racks, and never worsens the balance", () => {
     const arbitrary = fc.record({
       there: fc.integer({ min: 1, max: 6 }),
       sets: fc.array(fc.uniqueArray(fc.integer({ min: 1, max: 8 }), { minLength: 1, maxLength: 3 }), {

@@ -34,21 +34,21 @@ const made = (request: Partial<TopicRequest>, image = replayAll([register(1), re
 const noted = (image: MetadataImage, count: number) =>
   replay(image, wantedReplicasCommand(topicIdOf(0), count), image.offset).image
 
-describe("replicas that a topic is to have", () => {
-  it("lets a topic that may wait begin with as many as there are nodes, and no other one", () => {
+describe("a topic's desired replication factor", () => {
+  it("lets only a topic that may wait start with as many replicas as there are nodes", () => {
     expect(made({ mayWait: true }).topic("t")!.partitions[0]!.replicas).toEqual([1, 2])
     expect(() => made({})).toThrow()
     expect(made({ mayWait: true, replicationFactor: 1 }).topic("t")!.partitions[0]!.replicas).toEqual([1])
   })
 
-  it("asks for no more replicas in sync than such a topic begins with", () => {
+  it("requires no more in-sync replicas than such a topic starts with", () => {
     const configs = [{ name: "min.insync.replicas", value: "2" }]
     const minimum = (image: MetadataImage) =>
       made({ mayWait: true, configs }, image).topic("t")!.configs.get("min.insync.replicas")
     expect([[1], [1, 2], [1, 2, 3]].map((nodes) => minimum(replayAll(nodes.map(register))))).toEqual(["1", "2", "2"])
   })
 
-  it("are those of the configs for Kafka's own topics, until somebody says otherwise", () => {
+  it("comes from the configs for Kafka's internal topics, until it is changed", () => {
     const offsets = made({ name: "__consumer_offsets", mayWait: true })
     expect(replicasInForce(offsets.topic("__consumer_offsets")!, broker)).toBe(3)
     expect(replicasInForce(noted(offsets, 1).topic("__consumer_offsets")!, broker)).toBe(1)
@@ -57,7 +57,7 @@ describe("replicas that a topic is to have", () => {
     expect(replicasInForce(noted(other, 3).topic("t")!, broker)).toBe(3)
   })
 
-  it("are neither seen nor changed by clients, and stand in the way of no change of theirs", () => {
+  it("is hidden from clients, and does not block their changes", () => {
     const image = noted(made({ mayWait: true }), 3)
     const topic = { resourceType: ConfigResource.TOPIC, resourceName: "t" }
     const set = (name: string, value: string) =>

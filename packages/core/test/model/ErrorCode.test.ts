@@ -7,7 +7,7 @@ test("codes are Kafka's: without gaps from -1 to the newest, and each name once"
   expect(ErrorCode.CONTROLLER_ID_NOT_REGISTERED).toBe(136)
 })
 
-test("names are given back, and a code of a newer Kafka keeps its number", () => {
+test("codes map to names, and a newer Kafka's code keeps its number", () => {
   expect(errorName(-1)).toBe("UNKNOWN_SERVER_ERROR")
   expect(errorName(ErrorCode.REBOOTSTRAP_REQUIRED)).toBe("REBOOTSTRAP_REQUIRED")
   expect(errorName(999)).toBe("ERROR_999")

@@ -98,8 +98,8 @@ const threeNodes = () => {
   return street
 }
 
-describe("the acquaintance of nodes", () => {
-  it("comes from the metadata for those who have it", () => {
+describe("peer discovery", () => {
+  it("uses the metadata on nodes that have it", () => {
     const { nodes } = threeNodes()
     expect([...nodes.values()].map(({ reached }) => reached)).toEqual([
       [2, 3],
@@ -108,7 +108,7 @@ describe("the acquaintance of nodes", () => {
     ])
   })
 
-  it("brings a newcomer who knows one node together with all, and tells it that nobody waits for it", () => {
+  it("connects a new node that knows one peer to all, and tells it that it has not been added", () => {
     const street = threeNodes()
     const four = new House(street, 4, [3], false)
     for (let i = 0; i < 3; i++) street.pass(300)
@@ -123,7 +123,7 @@ describe("the acquaintance of nodes", () => {
     expect([1, 2, 3].flatMap((node) => street.nodes.get(node)!.strangers)).toEqual([4])
   })
 
-  it("says nothing against one that an operator has added", () => {
+  it("does not warn about a node that an operator has added", () => {
     const street = threeNodes()
     street.apply(standingCommand(4, "member"))
     const four = new House(street, 4, [1], false)
@@ -131,7 +131,7 @@ describe("the acquaintance of nodes", () => {
     expect([four.reached, four.verdicts]).toEqual([[1, 2, 3], []])
   })
 
-  it("stays with a node that is removed for as long as it takes part in the log, which it may lead", () => {
+  it("keeps a removed node while it takes part in the log, which it may lead", () => {
     const street = threeNodes()
     street.remaining = 1
     street.apply(standingCommand(1, "gone"), { _tag: "UnregisterNode", nodeId: 1 })
@@ -148,7 +148,7 @@ describe("the acquaintance of nodes", () => {
     expect(reached()).toEqual([[3], [2]])
   })
 
-  it("lets a node go that has been removed, and forgets it", () => {
+  it("disconnects and forgets a removed node", () => {
     const street = threeNodes()
     street.apply(standingCommand(3, "gone"), { _tag: "UnregisterNode", nodeId: 3 })
     const three = new House(street, 3, [1], false)

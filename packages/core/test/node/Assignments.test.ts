@@ -21,7 +21,7 @@ const partitionOf = (replicas: ReadonlyArray<number>, change: Partial<PartitionI
   ...change
 })
 
-it("a partition is not asked for more replicas in sync than it has or is on its way to", () => {
+it("a partition never requires more in-sync replicas than it has or is being assigned", () => {
   const minInSyncOf = (partition: PartitionImage) =>
     assignmentOf(emptyImage("c"), partition, SELF, MIN_IN_SYNC).minInSync
   expect(minInSyncOf(partitionOf([1]))).toBe(1)

@@ -62,7 +62,7 @@ const makeLeader = () => {
 }
 
 describe("a controller's own node", () => {
-  it("is in touch with it as long as a majority follows", () => {
+  it("is in contact with it as long as a majority follows", () => {
     const { world, desk, pass } = makeLeader()
     pass(0)
     pass(100)
@@ -74,7 +74,7 @@ describe("a controller's own node", () => {
     expect(desk.lostController).toBe(false)
   })
 
-  it("does not take its own word after it slept: others may have elected another one", () => {
+  it("does not trust itself after a stall, because another controller may have been elected", () => {
     const { world, desk, pass } = makeLeader()
     pass(0)
     pass(100)

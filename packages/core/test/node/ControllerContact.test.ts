@@ -12,7 +12,7 @@ const inTouch = (): ControllerContact => {
 }
 
 describe("a node's contact with the controller", () => {
-  it("begins with the first answer, once the metadata has come as far", () => {
+  it("starts with the first response, once the metadata has caught up", () => {
     const contact = new ControllerContact(SESSION_MS, DOUBT_MS, 0)
     expect(contact.isLost(0, 100)).toBe(true)
     contact.answered(10, 5, 50)
@@ -20,13 +20,13 @@ describe("a node's contact with the controller", () => {
     expect(contact.isLost(10, 50)).toBe(false)
   })
 
-  it("is lost a session after the last question that was answered", () => {
+  it("is lost one session timeout after the last request that got a response", () => {
     const contact = inTouch()
     expect(contact.isLost(1_000 + SESSION_MS, 50)).toBe(false)
     expect(contact.isLost(1_001 + SESSION_MS, 50)).toBe(true)
   })
 
-  it("is doubtful as soon as others may lead in the node's place", () => {
+  it("is uncertain as soon as other nodes may have taken over leadership", () => {
     const contact = inTouch()
     expect(contact.isDoubtful(1_000 + DOUBT_MS, 50)).toBe(false)
     expect(contact.isDoubtful(1_001 + DOUBT_MS, 50)).toBe(true)
@@ -36,20 +36,20 @@ describe("a node's contact with the controller", () => {
     expect(contact.isDoubtful(9_000, 70)).toBe(false)
   })
 
-  it("is not renewed by an answer that waited while the node slept", () => {
+  it("is not renewed by a response that was queued during a stall", () => {
     const contact = inTouch()
     contact.answered(41_000, 1_100, 50)
     expect(contact.isLost(41_000, 50)).toBe(true)
   })
 
-  it("comes back when the node knows what was decided without it", () => {
+  it("is restored once the node has the decisions that it missed", () => {
     const contact = inTouch()
     contact.answered(9_000, 8_990, 70)
     expect(contact.isLost(9_000, 50)).toBe(true)
     expect(contact.isLost(9_000, 70)).toBe(false)
   })
 
-  it("does not hang on each new entry while it lasts", () => {
+  it("does not wait for each new entry while it lasts", () => {
     const contact = inTouch()
     contact.answered(1_100, 1_100, 60)
     expect(contact.isLost(1_100, 50)).toBe(false)

@@ -96,7 +96,7 @@ const history = (): ReadonlyArray<readonly [MetadataImage, MetadataDelta]> => {
 }
 
 describe("a new partition", () => {
-  it("commits its first record without waiting for a retry, though its followers read of it after the leader has asked", () => {
+  it("commits its first record without a retry, even if followers learn of it after the leader's first request", () => {
     const nodes = [1, 2, 3].map((id) => new Node(id))
     const [leader] = nodes as [Node, Node, Node]
     const exchange = (): void => {
@@ -135,7 +135,7 @@ describe("EarlyFrames", () => {
     ...{ startState: undefined, bulk: false }
   })
 
-  it("gives the newest of a partition, once, and none that is too old", () => {
+  it("returns a partition's newest request once, and none that is too old", () => {
     const early = new EarlyFrames<string>(100)
     early.keep(0, "a", frame([]))
     early.keep(1, "a", frame([], 1))
@@ -145,7 +145,7 @@ describe("EarlyFrames", () => {
     expect(early.take(102, "b")).toBeUndefined()
   })
 
-  it("keeps no records, and a bounded number", () => {
+  it("keeps no records, and a bounded number of requests", () => {
     const early = new EarlyFrames<string>(100)
     early.keep(0, "a", frame([{ epoch: 0, baseOffset: 0, endOffset: 1, data: "x" }]))
     expect(early.count).toBe(0)

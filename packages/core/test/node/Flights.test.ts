@@ -17,7 +17,7 @@ class Sender {
   }
 }
 
-it("sends at once to who has nothing on the way, and gathers while flights are unanswered", () => {
+it("sends immediately to an idle peer, and batches while requests are in flight", () => {
   const sender = new Sender()
   for (let i = 1; i <= FLIGHTS_MAX; i++) expect(sender.send(0, i)).toBe(true)
   expect(sender.send(0, 10)).toBe(false)
@@ -28,7 +28,7 @@ it("sends at once to who has nothing on the way, and gathers while flights are u
   expect(sender.flights.mayLeave(0, 3)).toBe(true)
 })
 
-it("takes all that is sent before it is over for one flight", () => {
+it("counts everything sent before it ends as one in-flight request", () => {
   const { flights } = new Sender()
   for (let offset = 1; offset < 100; offset++) {
     expect(flights.mayLeave(0, 2)).toBe(true)
@@ -38,7 +38,7 @@ it("takes all that is sent before it is over for one flight", () => {
   expect(flights.mayLeave(0, 2)).toBe(true)
 })
 
-it("waits for no answer longer than its time", () => {
+it("waits for a response no longer than its timeout", () => {
   const sender = new Sender()
   for (let i = 0; i < FLIGHTS_MAX; i++) sender.send(i, i + 1)
   expect(sender.flights.leavesAtMs(2)).toBe(WAIT_MS_MAX)
@@ -46,7 +46,7 @@ it("waits for no answer longer than its time", () => {
   expect(sender.send(WAIT_MS_MAX, 10)).toBe(true)
 })
 
-it("counts only what has records", () => {
+it("counts only requests with records", () => {
   const { flights } = new Sender()
   for (let i = 0; i < 100; i++) {
     expect(flights.mayLeave(0, 2)).toBe(true)

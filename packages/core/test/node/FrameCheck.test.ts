@@ -38,13 +38,13 @@ const frame = (...batches: ReadonlyArray<Batch<Uint8Array>>): Frame<Uint8Array> 
   bulk: false
 })
 
-describe("a frame", () => {
-  it("is taken when its batches are what it says", () => {
+describe("an append request", () => {
+  it("is accepted if its batches match its description", () => {
     expect(frameProblem(frame())).toBeUndefined()
     expect(frameProblem(frame(batchAt(5, 2), batchAt(7, 3)))).toBeUndefined()
   })
 
-  it("is refused when any byte of a batch is another one", () => {
+  it("is rejected if any byte of a batch changes", () => {
     const whole = batchAt(5, 3)
     for (let at = 0; at < whole.data.length; at++) {
       const data = whole.data.slice()
@@ -53,7 +53,7 @@ describe("a frame", () => {
     }
   })
 
-  it("is refused when a batch is cut, grows, or is of a later epoch than its leader's", () => {
+  it("is rejected if a batch is truncated, grows, or has a later epoch than its leader", () => {
     const whole = batchAt(5, 3)
     for (const length of [0, 12, 60, whole.data.length - 1]) {
       expect(frameProblem(frame({ ...whole, data: whole.data.subarray(0, length) }))).toContain("is incomplete")

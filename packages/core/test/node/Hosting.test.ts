@@ -52,7 +52,7 @@ const leaderOfAll = (ask: (partition: number) => void, reaches = () => true) => 
   return hosting
 }
 
-it("many leaders ask a peer in slices, each due at once, until all have asked", () => {
+it("many leaders probe a peer in slices, each due immediately, until all are done", () => {
   const asked = new Set<number>()
   const hosting = leaderOfAll((partition) => asked.add(partition))
   const slices = Array.from({ length: 3 }, () => {
@@ -66,7 +66,7 @@ it("many leaders ask a peer in slices, each due at once, until all have asked", 
   ])
 })
 
-it("a peer without a connection costs no frame and no timer, and is asked as soon as it has one, each time", () => {
+it("a disconnected peer costs no request or timer, and is probed each time that it connects", () => {
   let asked = 0
   let isConnected = false
   const hosting = leaderOfAll(
@@ -85,7 +85,7 @@ it("a peer without a connection costs no frame and no timer, and is asked as soo
   }
 })
 
-it("an answer that comes between the ends of a peer's connections does not stand for its next process", () => {
+it("a response between a peer's disconnects does not count for its next process", () => {
   const asked = new Set<number>()
   const hosting = leaderOfAll((partition) => asked.add(partition))
   while (hosting.pump());
@@ -108,7 +108,7 @@ it("an answer that comes between the ends of a peer's connections does not stand
   expect(asked.size).toBe(PARTITIONS)
 })
 
-it("a new controller hears of half an election with the first heartbeat, however many partitions are led", () => {
+it("a new controller learns of an unfinished election from the first heartbeat, however many partitions are led", () => {
   const hosting = leaderOfAll(nobody)
   const partition = PARTITIONS - 1
   while (hosting.pump());

@@ -94,7 +94,7 @@ describe("Orders", () => {
     answers = []
   })
 
-  it("answers an order when the metadata says it, so that it outlives the controller that took it", () => {
+  it("responds to an admin request once the metadata reflects it, so that it survives a controller change", () => {
     cluster.lead(1)
     order(2)
     expect(answers).toEqual([])
@@ -118,7 +118,7 @@ describe("Orders", () => {
     expect(cluster.target).toEqual([2, 3])
   })
 
-  it("asks again when the order or its answer was lost", () => {
+  it("retries if the request or its response was lost", () => {
     cluster.lead(1)
     order(2)
     cluster.cut = true
@@ -134,7 +134,7 @@ describe("Orders", () => {
     expect(answers).toEqual(["NONE", "NONE"])
   })
 
-  it("answers in any case, and forgets what it has answered", () => {
+  it("always responds, and forgets completed requests", () => {
     cluster.cut = true
     cluster.lead(1)
     order(2)
@@ -144,7 +144,7 @@ describe("Orders", () => {
     expect(cluster.orders[1]!.nextDeadline()).toBe(Number.POSITIVE_INFINITY)
   })
 
-  it("says at once what is wrong with an order", () => {
+  it("rejects an invalid request immediately", () => {
     cluster.lead(1)
     order(2, { ...REASSIGN, target: [7] })
     order(1, { _tag: "CancelReassignment", topicId: "T", partition: 0 })

@@ -6,8 +6,8 @@ const tellingOf = (count: number) => {
   return { all, telling: new Telling<number>(() => all) }
 }
 
-describe("whose turn it is to be told of", () => {
-  it("is that of those with news, before the next heartbeat is due", () => {
+describe("partition reports", () => {
+  it("include urgent updates before the next heartbeat is due", () => {
     const { telling } = tellingOf(10_000)
     expect(telling.isUrgent).toBe(false)
     telling.news(9_999)
@@ -16,7 +16,7 @@ describe("whose turn it is to be told of", () => {
     expect(telling.isUrgent).toBe(false)
   })
 
-  it("is that of routine news with the next heartbeats, behind what is urgent", () => {
+  it("include routine updates in the next heartbeats, after urgent ones", () => {
     const { all, telling } = tellingOf(200)
     for (const one of all) telling.routine(one)
     expect(telling.isUrgent).toBe(false)
@@ -25,7 +25,7 @@ describe("whose turn it is to be told of", () => {
     expect([told[0], new Set(told).size]).toEqual([199, 200])
   })
 
-  it("comes to all who have something to say when another controller asks, a heartbeat at a time", () => {
+  it("include every partition with something to report for a new controller, a heartbeat at a time", () => {
     const { all, telling } = tellingOf(10_000)
     const speaks = (one: number) => one % 4 === 0
     telling.everything(speaks)
@@ -35,7 +35,7 @@ describe("whose turn it is to be told of", () => {
     expect(new Set(slices.flat().filter(speaks))).toEqual(new Set(all.filter(speaks)))
   })
 
-  it("comes to the others now and then, a few at a time, since a heartbeat may be lost", () => {
+  it("repeat the other partitions periodically, a few at a time, since a heartbeat may be lost", () => {
     const { all, telling } = tellingOf(1_000)
     const told = new Set<number>()
     for (let heartbeat = 0; heartbeat < 51; heartbeat++) {
@@ -46,7 +46,7 @@ describe("whose turn it is to be told of", () => {
     expect(told.size).toBe(all.length)
   })
 
-  it("never comes to one that is gone", () => {
+  it("never include a removed partition", () => {
     const { telling } = tellingOf(0)
     telling.news(5)
     telling.forget(5)

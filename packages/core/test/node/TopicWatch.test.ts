@@ -86,7 +86,7 @@ const twoNodes = () => {
 }
 
 describe("waiting until a new topic is served", () => {
-  it("lasts until the other leader has read of it and leads", () => {
+  it("lasts until the remote leader has learned of it and leads", () => {
     const { one, two, served } = twoNodes()
     two.leads = false
     two.take(1, one.sent)
@@ -111,13 +111,13 @@ describe("waiting until a new topic is served", () => {
     expect(served).toEqual([true])
   })
 
-  it("turns to whoever leads instead of a node that does not answer", () => {
+  it("switches to the new leader if a node does not respond", () => {
     const { one, served } = twoNodes()
     one.apply(ELECTION)
     expect(served).toEqual([true])
   })
 
-  it("asks again when a question may be lost, and ends when its time is over", () => {
+  it("retries a request that may be lost, and ends at its timeout", () => {
     const { one, served } = twoNodes()
     const [question] = one.sent.splice(0)
     one.nowMs = one.watch.nextDeadline()
@@ -128,7 +128,7 @@ describe("waiting until a new topic is served", () => {
     expect(served).toEqual([false])
   })
 
-  it("ends with the topic", () => {
+  it("ends if the topic is deleted", () => {
     const { one, served } = twoNodes()
     one.apply({ _tag: "DeleteTopic", topicId: "orders-id" })
     expect(served).toEqual([true])

@@ -27,11 +27,11 @@ const changes = (
 }
 
 describe("the plan for voters", () => {
-  it("asks for nothing when all who are there vote, whoever is away", () => {
+  it("requests nothing if all present nodes vote, whichever are down", () => {
     expect(changes({ voters: [ONE, TWO, THREE], learners: [] }, [ONE, TWO])).toEqual([])
   })
 
-  it("makes three of a node on its own", () => {
+  it("grows a single node to three voters", () => {
     expect(changes({ voters: [ONE], learners: [] }, [ONE, TWO, THREE])).toEqual([
       "AddLearner 2/d2",
       "PromoteLearner 2/d2",
@@ -40,7 +40,7 @@ describe("the plan for voters", () => {
     ])
   })
 
-  it("puts a node with an empty disk in the place of the one that had its id", () => {
+  it("replaces a voter with the node that has its id and an empty disk", () => {
     expect(changes({ voters: [ONE, TWO, THREE], learners: [] }, [ONE, TWO, member(3, "new")])).toEqual([
       "RemoveMember 3/d3",
       "AddLearner 3/new",
@@ -48,7 +48,7 @@ describe("the plan for voters", () => {
     ])
   })
 
-  it("lets nodes vote that may, up to five, and leaves strangers alone", () => {
+  it("promotes eligible nodes, up to five, and ignores unknown nodes", () => {
     const seven = Array.from({ length: 7 }, (_, i) => member(i + 1))
     const wishes: Record<number, VoterWish> = { 4: "may vote", 5: "may vote", 6: "may vote", 7: "stranger" }
     expect(changes({ voters: [ONE, TWO, THREE], learners: [] }, seven, wishes)).toEqual([
@@ -57,7 +57,7 @@ describe("the plan for voters", () => {
     ])
   })
 
-  it("makes a listener of a voter, and removes whoever is out, present or not", () => {
+  it("demotes a voter to a learner, and removes decommissioned nodes whether up or down", () => {
     const wishes: Record<number, VoterWish> = { 2: "listens", 3: "out" }
     const four = [ONE, TWO, THREE, member(4)]
     expect(changes({ voters: four, learners: [] }, [ONE, TWO, member(4)], wishes)).toEqual([
@@ -67,11 +67,11 @@ describe("the plan for voters", () => {
     ])
   })
 
-  it("removes nobody while the others could not decide without him", () => {
+  it("removes no voter that the others need for a quorum", () => {
     expect(changes({ voters: [ONE, TWO, THREE], learners: [] }, [ONE, THREE], { 3: "out" })).toEqual([])
   })
 
-  it("lets another one lead before the leader goes: who has most of the log comes first among those who are there", () => {
+  it("transfers leadership before removing the leader, preferring the available node with the longest log", () => {
     expect(changes({ voters: [ONE, TWO, THREE], learners: [] }, [ONE, THREE, TWO], { 1: "out" })).toEqual([
       "TransferLeadership 3/d3"
     ])

@@ -15,7 +15,7 @@ const claims = (node: number, clusterId: string | null = null, fill = node) =>
   claimsWith({ node, directoryId: `d${node}`, clusterId, holdsMetadata: false }, nonce(fill))
 
 describe("the handshake between nodes", () => {
-  it("comes back as it was", () => {
+  it("round-trips", () => {
     const messages: ReadonlyArray<HandshakeMessage> = [
       { _tag: "Hello", kind: "replicas", to: 2, claims: claims(1, "c") },
       { _tag: "Welcome", claims: claims(2), proof: nonce(9) },
@@ -26,7 +26,7 @@ describe("the handshake between nodes", () => {
     for (const message of messages) expect(decodeHandshake(encodeHandshake(message))).toEqual(message)
   })
 
-  it("takes no other bytes", () => {
+  it("accepts no other bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
         try {
@@ -38,7 +38,7 @@ describe("the handshake between nodes", () => {
     )
   })
 
-  it("lets a proof fit one connection, one direction and one set of claims", () => {
+  it("binds a proof to one connection, one direction and one set of claims", () => {
     const inputs = [
       proofInput("caller", claims(1), claims(2)),
       proofInput("called", claims(1), claims(2)),
@@ -49,7 +49,7 @@ describe("the handshake between nodes", () => {
     expect(new Set(inputs).size).toBe(inputs.length)
   })
 
-  it("lets a node without a cluster meet any, and nobody meet itself", () => {
+  it("lets a node without a cluster connect to any cluster, and no node to itself", () => {
     const self = claims(1, "c")
     expect(misfit(self, claims(2), undefined)).toBeUndefined()
     expect(misfit(self, claims(2, "c"), 1)).toBeUndefined()

@@ -69,7 +69,7 @@ const flight = fc
   .map(([messages, from, to]) => messages.map((one) => ({ ...one, from, to })))
 
 describe("messages between replicas", () => {
-  it("come back as they were, wherever they lie", () => {
+  it("round-trip at any buffer position", () => {
     fc.assert(
       fc.property(flight, fc.nat(20), (values, shift) => {
         const encoded = encode(values)
@@ -90,7 +90,7 @@ describe("messages between replicas", () => {
     )
   })
 
-  it("are refused when cut short, whatever is missing", () => {
+  it("are rejected if truncated anywhere", () => {
     fc.assert(
       fc.property(message, fc.double({ min: 0, max: 0.999, noNaN: true }), (value, share) => {
         const encoded = encode([value])

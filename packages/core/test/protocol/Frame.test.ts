@@ -37,12 +37,12 @@ describe("frames", () => {
     expect(whole(encodeResponseFrame(ProduceApi, 9, 1, good))).toEqual(before)
   })
 
-  test("bytes behind the body are tolerated", () => {
+  test("bytes after the body are tolerated", () => {
     const frame = Buffer.concat([...encodeRequestFrame(ApiVersionsApi, 0, 3, null, {}), Buffer.from([1, 2])])
     expect(decodeRequest(frame, 4, frame.length).header.correlationId).toBe(3)
   })
 
-  test("of an API or version that is not spoken are refused without a look at the body", () => {
+  test("of an unsupported API or version are rejected without reading the body", () => {
     const produce2 = Buffer.from("00000002000000070001635858", "hex")
     expect(() => decodeRequest(produce2, 0, produce2.length)).toThrow(ProtocolError)
     const gone = Buffer.from("0004000700000007ffff", "hex")
@@ -58,7 +58,7 @@ describe("headers", () => {
     expect(frame.subarray(12, 17).toString("hex")).toBe("0002616200")
   })
 
-  test("answers of flexible versions have a tag section, but those of ApiVersions never", () => {
+  test("responses of flexible versions have a tag section, but those of ApiVersions never", () => {
     const produce = whole(encodeResponseFrame(ProduceApi, 9, 5, {}))
     expect(headerLength(produce, 1 + 4 + 1)).toBe(5)
     const versions = whole(encodeResponseFrame(ApiVersionsApi, 3, 5, {}))

@@ -55,7 +55,7 @@ describe("golden frames", () => {
     expect(interpreted).toEqual(value)
   })
 
-  test("come from every client, and from Kafka for every API that it offers on a plain listener", () => {
+  test("come from every client, and from Kafka forevery API that it offers on a plain listener", () => {
     expect(new Set(frames.map((frame) => frame.client))).toEqual(
       new Set(["java", "kafkajs", "kcat", "oracle", "platformatic"])
     )

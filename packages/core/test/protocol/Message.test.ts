@@ -81,7 +81,7 @@ describe.each(modes)("$mode codec", ({ codec }) => {
     expect(encoded(3, { leader: { rack: "r" } })).not.toBe(encoded(3, {}))
   })
 
-  test("unknown tags are passed over by their size", () => {
+  test("unknown tags are skipped by their size", () => {
     const plain = encoded(2, { name: "x" })
     expect(decoded(2, `${plain.slice(0, -2)}01${"0703aabbcc"}`)).toEqual(decoded(2, plain))
   })
@@ -119,7 +119,7 @@ describe.each(modes)("$mode codec", ({ codec }) => {
 })
 
 describe("codecs of real messages", () => {
-  test("are made once", () => {
+  test("are created once", () => {
     expect(codecOf(FetchRequest, 12)).toBe(codecOf(FetchRequest, 12))
     expect(() => codecOf(FetchRequest, 3)).toThrow(AssertionError)
   })

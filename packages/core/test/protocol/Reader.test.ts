@@ -53,7 +53,7 @@ describe("int64", () => {
   })
 })
 
-describe("lengths from outside are refused before anything is allocated", () => {
+describe("untrusted lengths are rejected before anything is allocated", () => {
   test.each([
     ["a string longer than the message", (r: Reader) => r.string(), "7fff"],
     ["bytes longer than the message", (r: Reader) => r.byteString(), "7fffffff"],
@@ -87,7 +87,7 @@ describe("lengths from outside are refused before anything is allocated", () => 
     expect(reader.reset(frame, 0, frame.length).arrayLength(1)).toBe(MAX_ELEMENTS)
   })
 
-  test("the end of the message counts, not the end of the memory it lies in", () => {
+  test("reading stops at the end of the message, not of its buffer", () => {
     expect(() => new Reader(hex("0000000100"), 0, 3).int32()).toThrow(ProtocolError)
   })
 })
@@ -112,7 +112,7 @@ describe("text", () => {
     expect(both("\ufefftopic")).toEqual(["\ufefftopic", "\ufefftopic"])
   })
 
-  test("that shares its place in the table of seen strings is told apart", () => {
+  test("is distinguished from another string in the same cache slot", () => {
     const names = Array.from({ length: 5000 }, (_, i) => `topic-${i}`)
     for (const name of [...names, ...names]) expect(both(name)[0]).toBe(name)
   })
@@ -122,7 +122,7 @@ describe("text", () => {
   })
 })
 
-test("uuids that share a place in the table of seen ones are told apart", () => {
+test("UUIDs that share a cache slot are distinguished", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ minLength: 16, maxLength: 16 }), { maxLength: 60 }), (ids) => {
       for (const id of [...ids, ...ids]) {

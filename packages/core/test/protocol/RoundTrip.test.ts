@@ -48,7 +48,7 @@ describe.each(allMessages.map((message) => ({ name: message.name, message })))("
   })
 
   test.each(versionsOf(message))(
-    "version %i refuses damaged bytes with a ProtocolError and nothing else",
+    "version %i rejects damaged bytes with a ProtocolError and nothing else",
     (version) => {
       const compiled = compiledCodec(planOf(message, version))
       const interpreted = interpretedCodec(planOf(message, version))

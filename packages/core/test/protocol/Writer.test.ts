@@ -29,7 +29,7 @@ describe("parts", () => {
     expect(writer.finish().map((part) => part.length)).toEqual([1, 1, 4])
   })
 
-  test("stay as they were while the writer goes on", () => {
+  test("stay unchanged while the writer continues", () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 700 }), { maxLength: 200 }), (messages) => {
         const writer = new Writer(1024)

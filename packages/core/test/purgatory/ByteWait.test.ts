@@ -20,7 +20,7 @@ const parked = (places: ReadonlyArray<ReadableBytes>, missing: number, rooms: Re
 }
 
 describe("ByteWait", () => {
-  it("wakes exactly when enough has come, whatever comes where", () => {
+  it("wakes exactly when enough bytes have arrived, on any partitions", () => {
     const arrival = fc.record({ at: fc.nat(5), bytes: fc.nat(300) })
     const asked = fc.record({
       places: fc.uniqueArray(fc.nat(5), { minLength: 1, maxLength: 6 }),
@@ -55,7 +55,7 @@ describe("ByteWait", () => {
     )
   })
 
-  it("an append at which nobody has enough looks at no reader", () => {
+  it("an append that satisfies no reader checks none", () => {
     const reached = vi.spyOn(ByteWait.prototype, "reached")
     const place = new ReadableBytes()
     const readers = Array.from({ length: 1000 }, () => parked([place], 1_000_000, []))
@@ -66,7 +66,7 @@ describe("ByteWait", () => {
     expect(readers.filter(({ woken }) => woken > 0)).toHaveLength(1000)
   })
 
-  it("a reader of many partitions costs little more than one look at each", () => {
+  it("a reader of many partitions costs little more than one check of each", () => {
     const reached = vi.spyOn(ByteWait.prototype, "reached")
     const places = Array.from({ length: 100 }, () => new ReadableBytes())
     const reader = parked(places, 1 << 20, [])
@@ -86,7 +86,7 @@ describe("ByteWait", () => {
     expect([reader.woken, other.woken]).toEqual([1, 0])
   })
 
-  it("what can never be reached is woken by events only", () => {
+  it("an unreachable target is woken only by events", () => {
     const reached = vi.spyOn(ByteWait.prototype, "reached")
     const place = new ReadableBytes()
     const reader = parked([place], 1000, [999])
@@ -99,7 +99,7 @@ describe("ByteWait", () => {
     expect([reader.woken, place.waiting]).toEqual([1, 0])
   })
 
-  it("the same partition twice counts twice, each with its own room", () => {
+  it("a partition listed twice counts twice, each with its own limit", () => {
     const place = new ReadableBytes()
     const reader = parked([place, place], 100, [30, 80])
     place.arrived(69)
@@ -108,7 +108,7 @@ describe("ByteWait", () => {
     expect(reader.woken).toBe(1)
   })
 
-  it("parks anew for what is missing then", () => {
+  it("waits again for the bytes still missing", () => {
     const place = new ReadableBytes()
     const reader = parked([place], 10, [])
     place.arrived(10)
@@ -121,7 +121,7 @@ describe("ByteWait", () => {
     expect(reader.woken).toBe(2)
   })
 
-  it("refuses to wait for nothing, and bytes that go", () => {
+  it("rejects waiting for zero bytes, and a shrinking byte count", () => {
     const place = new ReadableBytes()
     expect(() => parked([place], 0, [])).toThrow("must be missing at least one byte")
     expect(() => place.arrived(-1)).toThrow("must not be negative")

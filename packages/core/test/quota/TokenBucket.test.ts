@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest"
 import { TokenBucket } from "../../src/quota/TokenBucket.ts"
 
 describe("TokenBucket", () => {
-  it("gives as long as it is not below zero, and then waits until all is paid back", () => {
+  it("grants while its balance is not negative, and then waits until the debt is repaid", () => {
     const bucket = new TokenBucket(1, 11, 1000)
     bucket.take(8, 1000)
     expect([bucket.tokens(1000), bucket.throttleMs(1000)]).toEqual([3, 0])
@@ -21,7 +21,7 @@ describe("TokenBucket", () => {
     expect(bucket.tokens(1e9)).toBe(22)
   })
 
-  it("takes another limit while it runs", () => {
+  it("accepts a new limit while it runs", () => {
     const bucket = new TokenBucket(10, 110, 0)
     bucket.limit(1, 11, 1000)
     expect(bucket.tokens(1000)).toBe(11)
@@ -31,7 +31,7 @@ describe("TokenBucket", () => {
     expect(bucket.throttleMs(1000)).toBe(500)
   })
 
-  it("a clock that stands still or goes back gives nothing", () => {
+  it("a clock that stalls or goes backward adds no tokens", () => {
     const bucket = new TokenBucket(1, 10, 5000)
     bucket.take(10, 5000)
     expect([bucket.tokens(5000), bucket.tokens(4000), bucket.tokens(5000)]).toEqual([0, 0, 0])
@@ -42,7 +42,7 @@ describe("TokenBucket", () => {
  * Kafka 4.3's responses to the same requests, with a quota of 5,000 B/s and the default windows, which allow a burst of
  * 10 seconds' worth.
  */
-it("tells the pauses that Kafka tells", () => {
+it("returns the same throttle times as Kafka", () => {
   const bucket = new TokenBucket(5000, 50_000, 0)
   bucket.take(50_130, 0)
   expect(bucket.throttleMs(0)).toBe(26)
@@ -50,7 +50,7 @@ it("tells the pauses that Kafka tells", () => {
   expect(bucket.throttleMs(40)).toBe(14_012)
 })
 
-it("gives back", () => {
+it("refunds tokens", () => {
   const bucket = new TokenBucket(1000, 1000, 0)
   bucket.take(5000, 0)
   bucket.take(-5000, 0)

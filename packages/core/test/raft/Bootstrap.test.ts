@@ -48,7 +48,7 @@ describe("automatic bootstrap", () => {
     expect(decideBootstrap(state({ answers: new Map([[2, empty("b")]]) }))).toEqual({ _tag: "Wait", missing: [3] })
   })
 
-  test("one voter that holds a cluster is joined, whoever else is empty, and also against an explicit order", () => {
+  test("joins the cluster of any voter that has one, even against an explicit request", () => {
     const answers = new Map([
       [2, empty("b")],
       [3, holds("c")]
@@ -57,7 +57,7 @@ describe("automatic bootstrap", () => {
     expect(decideBootstrap(state({ answers, explicit: true }))).toEqual({ _tag: "Join", node: 3 })
   })
 
-  test("what a node that is no configured voter says is not believed", () => {
+  test("ignores reports from a node that is not a configured voter", () => {
     const answers = new Map([
       [2, empty("b")],
       [3, empty("c")],
@@ -66,14 +66,14 @@ describe("automatic bootstrap", () => {
     expect(decideBootstrap(state({ answers }))._tag).toBe("Bootstrap")
   })
 
-  test("a node that is no configured voter never begins a cluster", () => {
+  test("a node that is not a configured voter never bootstraps a cluster", () => {
     const self = { node: 9, directoryId: "x" }
     const answers = new Map([1, 2, 3].map((node) => [node, empty("e")] as const))
     expect(decideBootstrap(state({ self, answers }))).toEqual({ _tag: "Wait", missing: [] })
     expect(decideBootstrap(state({ self, answers, explicit: true }))).toEqual({ _tag: "Wait", missing: [] })
   })
 
-  test("a disk that is not empty goes on with what it holds, whatever the others say", () => {
+  test("a node with data continues with it, whatever the others report", () => {
     const answers = new Map([
       [2, empty("b")],
       [3, holds("c")]
@@ -81,7 +81,7 @@ describe("automatic bootstrap", () => {
     expect(decideBootstrap(state({ empty: false, answers, explicit: true }))).toEqual({ _tag: "Resume" })
   })
 
-  test("a voter alone begins at once; an explicit order begins with this node alone", () => {
+  test("a sole voter bootstraps immediately, and an explicit request bootstraps with this node alone", () => {
     const configuration = { voters: [{ node: 1, directoryId: "a" }], learners: [] }
     expect(decideBootstrap(state({ configuredVoters: [1] }))).toEqual({ _tag: "Bootstrap", configuration })
     expect(decideBootstrap(state({ explicit: true }))).toEqual({ _tag: "Bootstrap", configuration })
@@ -93,7 +93,7 @@ describe("the first election of a start", () => {
   const asking = (...here: ReadonlyArray<number>) =>
     here.filter((self) => asksFirst({ voters, learners: [] }, self, (node) => here.includes(node)))
 
-  test("is begun by the first of those that are here, once they are a majority", () => {
+  test("is started by the first present voter, once a majority is present", () => {
     expect(asking(1)).toEqual([])
     expect(asking(2, 3)).toEqual([2])
     expect(asking(1, 2, 3)).toEqual([1])

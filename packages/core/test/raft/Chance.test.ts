@@ -3,7 +3,7 @@ import { Chance } from "./Chance.ts"
 
 const SEEDS = 400
 
-test("random runs break no rule and come to rest once healed", () => {
+test("random runs break no rule and converge once healed", () => {
   const seen = new Map<string, number>()
   for (let seed = 1; seed <= SEEDS; seed++) {
     const chance = new Chance(seed)
@@ -27,10 +27,10 @@ test("random runs break no rule and come to rest once healed", () => {
 const KEPT = [418]
 
 for (const seed of KEPT) {
-  test(`kept seed ${seed}`, () => new Chance(seed).run())
+  test(`regression seed ${seed}`, () => new Chance(seed).run())
 }
 
-test("a seed is a run", () => {
+test("a seed determines a run", () => {
   const trace = (): ReadonlyArray<string> => {
     const lines: Array<string> = []
     for (let seed = 1; seed <= 10; seed++) {

@@ -11,7 +11,7 @@ const members = fc.array(
 )
 const configurations = fc.record({ voters: members, learners: members })
 
-test("a configuration survives its bytes, and no prefix of them, nor anything behind them, is taken for one", () => {
+test("a configuration round-trips, and truncated or extended bytes are rejected", () => {
   fc.assert(
     fc.property(configurations, (configuration) => {
       const bytes = encodeConfiguration(configuration)

@@ -6,7 +6,7 @@ import { voters, World } from "./World.ts"
 
 const entry = (index: number, term: number): Entry => ({ index, term, kind: EntryKind.Noop, payload: EMPTY_BYTES })
 
-test("rule 3: a frame moves the commit index over what it verifies itself, not over a tail that nobody checked", () => {
+test("rule 3: an append request advances the commit index only over entries that it verifies", () => {
   const world = new World({}, 1, () => {})
   const node = world.node(world.add(1, voters([1, 2, 3])).id)
   const from = { node: 2, directoryId: "a" }

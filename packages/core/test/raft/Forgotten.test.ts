@@ -47,7 +47,7 @@ test("a log that lost acknowledged entries votes as if it had them, and does not
   expect(raft.role).toBe("preCandidate")
 })
 
-test("an entry that a later leader truncated is not taken for lost when an old message names it", () => {
+test("an entry that a later leader truncated is not considered lost when an old message names it", () => {
   const { raft, append, ask } = follower()
   ask(append({ from: OTHER, term: 2, previousIndex: 1, previousTerm: 1, entries: [entry(2, 2)] }))
   ask(append({ previousIndex: 2, previousTerm: 1, acknowledged: { index: 2, term: 1 } }))

@@ -24,7 +24,7 @@ describe("terms", () => {
     expect([0, 1, 2, 3, 4, 5, 6].map((index) => log.termAt(index))).toEqual([0, 1, 1, 3, 3, 7, undefined])
   })
 
-  test("the last index with at most a term is what a mismatch is answered with", () => {
+  test("a mismatch is resolved to the last index at or below a term", () => {
     const log = logOf(1, 1, 3, 3, 7)
     expect(log.lastAtMost(5, 7)).toBe(5)
     expect(log.lastAtMost(5, 6)).toBe(4)
@@ -33,7 +33,7 @@ describe("terms", () => {
     expect(log.lastAtMost(5, 0)).toBe(0)
   })
 
-  test("survive eviction and compaction as far down as somebody can need them, not further", () => {
+  test("survive eviction and compaction only as far back as they can be needed", () => {
     const log = logOf(1, 1, 3, 3, 7, 7)
     log.commitTo(6)
     log.appliedTo(6)
@@ -46,7 +46,7 @@ describe("terms", () => {
     expect(log.lastAtMost(6, 2)).toBeUndefined()
   })
 
-  test("agree with a plain list through appends, cuts, eviction and compaction", () => {
+  test("agree with a plain list through appends, truncations, eviction and compaction", () => {
     for (let seed = 1; seed <= 100; seed++) compareWithList(new Prng(seed), `seed ${seed}`)
   })
 })
@@ -100,7 +100,7 @@ function compareWithList(random: Prng, run: string): void {
 }
 
 describe("invariants", () => {
-  test("what is committed is not cut, holes and falling terms are refused, the commit index does not fall", () => {
+  test("committed entries are never truncated, gaps and decreasing terms are rejected, and the commit index never decreases", () => {
     const log = logOf(1, 1, 2)
     log.commitTo(2)
     expect(() => log.truncateFrom(2)).toThrow("committed")
@@ -123,7 +123,7 @@ describe("invariants", () => {
 })
 
 describe("bytes since the snapshot", () => {
-  test("are right to a few marks, however long no snapshot is made, and memory stays bounded", () => {
+  test("are accurate to a few marks however long no snapshot is taken, and memory stays bounded", () => {
     const marks = new ByteMarks()
     const size = 1000
     const count = 200_000

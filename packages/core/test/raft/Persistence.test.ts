@@ -22,8 +22,8 @@ const begin = () => {
 
 const self = { node: 1, directoryId: "a" }
 
-describe("what is durable of the log as it stands", () => {
-  test("grows with writes in order, any number under way; a later sequence stands for all before it", () => {
+describe("the durable part of the current log", () => {
+  test("grows with ordered writes, any number of them pending, and a later sequence covers all earlier ones", () => {
     const { log, persistence, append } = begin()
     const first = append(entry(1, 1), entry(2, 1))
     const second = append(entry(3, 1))
@@ -38,7 +38,7 @@ describe("what is durable of the log as it stands", () => {
     expect(persistence.persistedIndex).toBe(4)
   })
 
-  test("an entry that was cut while it was under way says nothing of the one that took its index", () => {
+  test("an entry truncated during its write says nothing about the entry that replaced it", () => {
     const { persistence, append, cut } = begin()
     const old = append(entry(1, 1), entry(2, 1), entry(3, 1))
     cut(2)
@@ -49,7 +49,7 @@ describe("what is durable of the log as it stands", () => {
     expect(persistence.persistedIndex).toBe(2)
   })
 
-  test("cut twice, back to the term that was under way first: still only the last write counts", () => {
+  test("after two truncations back to the first pending term, only the last write counts", () => {
     const { persistence, append, cut } = begin()
     const first = append(entry(1, 1), entry(2, 1))
     cut(2)
@@ -64,14 +64,14 @@ describe("what is durable of the log as it stands", () => {
     expect(persistence.persistedIndex).toBe(3)
   })
 
-  test("what was durable and is cut is not durable any more", () => {
+  test("a durable entry is no longer durable once truncated", () => {
     const { persistence, append, cut } = begin()
     persistence.advance(append(entry(1, 1), entry(2, 1)).sequence)
     cut(2)
     expect(persistence.persistedIndex).toBe(1)
   })
 
-  test("a snapshot in the place of the log: old writes count up to what was committed, then only the snapshot's own", () => {
+  test("when a snapshot replaces the log, old writes count up to the commit index, then only the snapshot's write", () => {
     const { log, persistence, append } = begin()
     const old = append(entry(1, 1), entry(2, 1), entry(3, 1))
     log.commitTo(1)
@@ -86,7 +86,7 @@ describe("what is durable of the log as it stands", () => {
     expect(persistence.persistedIndex).toBe(8)
   })
 
-  test("a write that was not handed out cannot be durable", () => {
+  test("a write that was not issued cannot be durable", () => {
     const { persistence } = begin()
     expect(() => persistence.advance(1)).toThrow("must be issued")
   })

@@ -13,7 +13,7 @@ test("an entry gives its ticket back once, in order; entries of others give none
   expect([proposals.count, ended]).toEqual([0, []])
 })
 
-test("an entry of another term at the same index settles nothing while it is older; a later term settles all", () => {
+test("another term's entry at the same index resolves nothing if it is older, and a later term resolves all", () => {
   const proposals = new Proposals()
   proposals.accepted(5, 3, 1)
   proposals.accepted(6, 3, 2)
@@ -37,7 +37,7 @@ test("two leaderships, the second at lower indexes", () => {
   expect(proposals.committed(3, 4, ended)).toBe(2)
 })
 
-test("a snapshot leaves open only what lies behind it in its term or a later one", () => {
+test("a snapshot leaves pending only the proposals after it, in its term or a later one", () => {
   const proposals = new Proposals()
   proposals.accepted(4, 2, 1)
   proposals.accepted(9, 2, 2)

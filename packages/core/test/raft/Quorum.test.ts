@@ -2,7 +2,7 @@ import fc from "fast-check"
 import { expect, test } from "vitest"
 import { majority, reachedByMajority } from "../../src/raft/Quorum.ts"
 
-test("what a majority has reached: exactly the largest value that more than half are at or beyond", () => {
+test("the quorum value is the largest value that more than half have reached", () => {
   fc.assert(
     fc.property(fc.array(fc.nat({ max: 9 }), { minLength: 1, maxLength: 9 }), (values) => {
       const reached = reachedByMajority([...values])
@@ -13,7 +13,7 @@ test("what a majority has reached: exactly the largest value that more than half
   )
 })
 
-test("two majorities meet; nobody at all reaches nothing", () => {
+test("two majorities intersect, and an empty set reaches nothing", () => {
   for (let voters = 1; voters < 20; voters++) expect(majority(voters) * 2).toBeGreaterThan(voters)
   expect(reachedByMajority([])).toBe(0)
 })

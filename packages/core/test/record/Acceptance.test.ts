@@ -37,7 +37,7 @@ const timely = fc
   .map((records) => records.map((record) => ({ ...record, timestamp: Math.min(record.timestamp, NOW) })))
 
 describe("what the header claims", () => {
-  it("its largest time is that of the records, whatever it was", () => {
+  it("the max timestamp is corrected to match the records", () => {
     const claims = fc.constantFrom(-1, 0, NOW - 1, NOW * 2, Number.MAX_SAFE_INTEGER, -NOW)
     fc.assert(
       fc.property(timely, codec, claims, (records, codec, claim) => {
@@ -50,7 +50,7 @@ describe("what the header claims", () => {
     )
   })
 
-  it("a batch that claims nothing wrong is the same bytes", () => {
+  it("a batch with a correct header is unchanged", () => {
     const batch = buildBatch([{ timestamp: 5 }, { timestamp: 3 }])
     const before = batch.slice()
     expect(accepted(batch)).toBe(batch)
@@ -86,7 +86,7 @@ describe("what the header claims", () => {
 })
 
 describe("the topic's codec", () => {
-  it("takes the place of the producer's, with the same records", () => {
+  it("replaces the producer's codec and keeps the records", () => {
     fc.assert(
       fc.property(timely, codec, codec, (records, from, to) => {
         const stored = accepted(buildBatch(records, { codec: from, compress }), { codec: to, level: undefined })
@@ -106,7 +106,7 @@ describe("the topic's codec", () => {
   })
 })
 
-it("a batch that unfolds too far is told apart, and left as it is", () => {
+it("a batch that decompresses too far is reported and left unchanged", () => {
   const batch = buildBatch([{ key: utf8Bytes("k"), value: new Uint8Array(100_000) }], { codec: Codec.LZ4, compress })
   const before = batch.slice()
   const fault = accept(batch, AS_IT_CAME, {}, 50_000)
@@ -115,7 +115,7 @@ it("a batch that unfolds too far is told apart, and left as it is", () => {
   expect(batch).toEqual(before)
 })
 
-it("the largest time of a stored batch is that of its records, unless it has the log's", () => {
+it("a stored batch's max timestamp comes from its records, unless it uses log append time", () => {
   const claims = fc.constantFrom(-1, 0, NOW * 2)
   fc.assert(
     fc.property(timely, codec, claims, (records, codec, claim) => {

@@ -43,7 +43,7 @@ describe("transaction marker", () => {
     expect(controlType(null)).toBeUndefined()
   })
 
-  it("other batches are no markers", () => {
+  it("other batches are not markers", () => {
     const key = Uint8Array.of(0, 0, 0, 1)
     const value = new Uint8Array(6)
     expect(readMarker(buildBatch([{ key, value }]), 0)).toBeUndefined()

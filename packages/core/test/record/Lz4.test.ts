@@ -23,7 +23,7 @@ const blockOf = (...bytes: ReadonlyArray<number>) => decoded(header(INDEPENDENT)
 // Input that only a broken or hostile encoder writes. The server's io tests cover random round trips, real clients'
 // batches and the lz4 tool's frames.
 describe("LZ4 frames", () => {
-  it("legal ones: literals, matches, overlapping matches, stored blocks, linked blocks", () => {
+  it("valid frames: literals, matches, overlapping matches, stored blocks, linked blocks", () => {
     expect(blockOf(...FIVE)).toEqual(Uint8Array.of(1, 2, 3, 4, 5))
     expect(blockOf(0x20, 1, 2, 2, 0, 0x10, 9)).toEqual(Uint8Array.of(1, 2, 1, 2, 1, 2, 9))
     expect(decoded(header(INDEPENDENT), stored(7, 8), END)).toEqual(Uint8Array.of(7, 8))
@@ -78,7 +78,7 @@ describe("LZ4 frames", () => {
     expect(lz4Decompress(longer, 1 << 20)).toEqual(corrupt)
   })
 
-  it("an announced size beyond the bound is refused before anything is read", () => {
+  it("an announced size beyond the bound is rejected before anything is read", () => {
     const announced = header(INDEPENDENT | CONTENT_SIZE, 0x40, [0, 0, 0, 0, 1, 0, 0, 0])
     expect(decoded(announced)).toMatchObject({ kind: "tooLarge" })
   })

@@ -67,7 +67,7 @@ describe("header", () => {
     )
   })
 
-  it("base offset and leader epoch are set without touching CRC or neighbours", () => {
+  it("base offset and leader epoch are set without touching CRC or neighbors", () => {
     fc.assert(
       fc.property(fc.nat(2 ** 50), int32, fc.nat(9), (offset, leaderEpoch, pos) => {
         const batch = buildBatch([{ value: Uint8Array.of(1, 2, 3) }])
@@ -119,7 +119,7 @@ describe("CRC", () => {
     }
   )
 
-  it("of a batch that is not whole is wrong, not an error", () => {
+  it("of an incomplete batch is invalid, and does not throw", () => {
     const batch = buildBatch([{ value: Uint8Array.of(1, 2, 3) }])
     for (let end = 0; end < batch.length; end++) expect(RecordBatch.verifyCrc(batch.slice(0, end), 0)).toBe(false)
     for (const length of [-1, 0, 48, 2 ** 31 - 1, -(2 ** 31)]) {

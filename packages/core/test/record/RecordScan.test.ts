@@ -50,7 +50,7 @@ describe("the scan of a batch's records", () => {
     fc.assert(fc.property(batchOf, agree))
   })
 
-  it("accepts and refuses the same damaged bytes", () => {
+  it("accepts and rejects the same damaged bytes", () => {
     const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 })
     const counts = fc.constantFrom(-1, 0, 0, 0, 0, 1)
     fc.assert(
@@ -65,7 +65,7 @@ describe("the scan of a batch's records", () => {
     )
   })
 
-  it("does not read beyond the end that it is given", () => {
+  it("does not read beyond the given end", () => {
     const builder = new BatchBuilder()
     for (let i = 0; i < 3; i++) builder.append({ value: new Uint8Array(100) })
     const batch = builder.finish()

@@ -11,7 +11,7 @@ const codec = fc.constantFrom(RecordBatch.Codec.NONE, RecordBatch.Codec.SNAPPY, 
 const BYTES_MAX = 1 << 20
 
 describe("building and reading", () => {
-  it("gives back every record, in any codec, at any place", () => {
+  it("returns every record, in any codec, at any place", () => {
     fc.assert(
       fc.property(
         fc.array(recordInput, { minLength: 1, maxLength: 30 }),
@@ -105,13 +105,13 @@ describe("broken records", () => {
   }
   const body = batch.subarray(RecordBatch.RECORDS_AT)
 
-  it("cut off anywhere, or with a byte too many, are malformed", () => {
+  it("are malformed if truncated anywhere or one byte too long", () => {
     expect(readerOver(2, body).reader.malformed).toBe(false)
     for (let end = 0; end < body.length; end++) expect(readerOver(2, body.subarray(0, end)).reader.malformed).toBe(true)
     expect(readerOver(2, concatBytes([body, Uint8Array.of(0)])).reader.problem).toContain("extra bytes")
   })
 
-  it("of another number than announced are malformed", () => {
+  it("are malformed if their count differs from the header's", () => {
     expect(readerOver(1, body)).toMatchObject({ read: 1, reader: { malformed: true } })
     expect(readerOver(3, body)).toMatchObject({ read: 2, reader: { malformed: true } })
     expect(readerOver(-1, body)).toMatchObject({ read: 0, reader: { malformed: true } })
@@ -141,12 +141,12 @@ describe("broken records", () => {
     )
   })
 
-  it("an announced million of headers in a few bytes ends at once", () => {
+  it("a claim of a million headers in a few bytes fails immediately", () => {
     const bytes = Uint8Array.of(18, 0, 0, 0, 1, 1, 0xfe, 0xff, 0xff, 0xff)
     expect(readerOver(1, bytes).reader.malformed).toBe(true)
   })
 
-  it("an unknown codec and undecodable bytes are faults by value", () => {
+  it("an unknown codec and undecodable bytes are returned as faults", () => {
     const unknown = Uint8Array.from(batch)
     unknown[RecordBatch.ATTRIBUTES_AT + 1] = 6
     expect(openRecords(unknown, 0, decompress, BYTES_MAX)).toBeInstanceOf(CompressionFault)

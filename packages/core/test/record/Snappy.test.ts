@@ -11,7 +11,7 @@ const framed = (...blocks: ReadonlyArray<ReadonlyArray<number>>) =>
 // Input that only a broken or hostile encoder writes. The server's io tests cover random round trips and real clients'
 // batches.
 describe("snappy elements", () => {
-  it("legal ones: literals, near, far and overlapping copies", () => {
+  it("valid elements: literals, near, far and overlapping copies", () => {
     expect(decoded([4, ...LITERAL_ABCD])).toEqual(Uint8Array.of(1, 2, 3, 4))
     expect(decoded([8, ...LITERAL_ABCD, 1, 4])).toEqual(Uint8Array.of(1, 2, 3, 4, 1, 2, 3, 4))
     expect(decoded([6, ...LITERAL_ABCD, (1 << 2) | 2, 3, 0])).toEqual(Uint8Array.of(1, 2, 3, 4, 2, 3))

@@ -88,7 +88,7 @@ const answers = (cases: ReadonlyArray<Case>) => {
   for (const [name, bytes, code, changes] of cases) it(name, () => expect(check(bytes, changes).code).toBe(code))
 }
 
-describe("codes, as Kafka 4.3.1 gave them for the same bytes", () => {
+describe("error codes that Kafka 4.3.1 returned for the same bytes", () => {
   const magic = (value: number) =>
     damaged(good, (bytes) => {
       bytes[RecordBatch.MAGIC_AT] = value
@@ -164,7 +164,7 @@ describe("codes, as Kafka 4.3.1 gave them for the same bytes", () => {
   ])
 })
 
-describe("codes of ours alone", () => {
+describe("error codes specific to chronik-effect", () => {
   answers([
     ["producer's log append time on a create-time topic", withAttributes(good, 8), "INVALID_TIMESTAMP"],
     [
@@ -197,7 +197,7 @@ describe("codes of ours alone", () => {
   ])
 })
 
-describe("order: of two faults the earlier rule answers", () => {
+describe("with two faults, the earlier rule decides the error", () => {
   answers([
     [
       "a codec before size until Produce 6",
@@ -234,7 +234,7 @@ describe("record errors", () => {
     expect(recordErrors[0]?.message).toContain("without key")
   })
 
-  it("name each untimely record on the plain path too", () => {
+  it("name each record with an out-of-range timestamp on the plain path too", () => {
     const { recordErrors, message } = check(buildBatch([record("a"), record("b", NOW * 2)]))
     expect(message).toBe("One or more records have been rejected due to invalid timestamp")
     expect(recordErrors).toEqual([
@@ -265,7 +265,7 @@ describe("record errors", () => {
     expect(check(nested).code).toBe("INVALID_RECORD")
   })
 
-  it("a bomb is answered as too large", () => {
+  it("a decompression bomb is rejected as too large", () => {
     const bomb = buildBatch([{ key: utf8Bytes("k"), value: new Uint8Array(1_000_000) }], { codec: Codec.LZ4, compress })
     expect(bomb.length).toBeLessThan(10_000)
     expect(check(bomb, { ...compacted, decompressedBytesMax: 500_000 }).code).toBe("MESSAGE_TOO_LARGE")
@@ -296,7 +296,7 @@ describe("any bytes", () => {
     )
   })
 
-  it("a valid batch with changed bytes and a mended CRC never throws; cut off it never passes", () => {
+  it("a changed batch with a repaired CRC never throws, and a truncated batch never passes", () => {
     const change = fc.tuple(fc.nat(good.length - 1), fc.nat(255))
     fc.assert(
       fc.property(

@@ -3,12 +3,12 @@ import { describe, expect, it } from "vitest"
 import { committedBy, heldBy, majorityOf, NOT_HELD, quorumOf } from "../../src/replication/CommitQuorum.ts"
 
 describe("CommitQuorum", () => {
-  it("never asks for less than a majority (rule 26)", () => {
+  it("never requires less than a majority (rule 26)", () => {
     expect([1, 2, 3, 4, 5].map(majorityOf)).toEqual([1, 2, 2, 3, 3])
     expect([quorumOf(3, 1), quorumOf(3, 2), quorumOf(3, 3), quorumOf(2, 1), quorumOf(3, 5)]).toEqual([2, 2, 3, 2, 3])
   })
 
-  it("commits what lies before the marker by a majority and what lies behind it by Q (rule 6)", () => {
+  it("commits by a majority before the epoch start record, and by Q after it (rule 6)", () => {
     const two = heldBy([12, 11, NOT_HELD], 3)
     expect(two).toEqual({ byMajority: 11, byQuorum: NOT_HELD })
     expect(committedBy(two, 10)).toBe(10)

@@ -59,7 +59,7 @@ const agreement = (log: ReplicaLog<string>, frame: Frame<string>) => {
 }
 
 describe("Divergence", () => {
-  it("finds the first entry that contradicts, a marker being an entry (rule 2)", () => {
+  it("finds the first conflicting entry, counting epoch start records as entries (rule 2)", () => {
     const log = logOf("0@0 1@5 3@8", 10)
     // Prefixes, wherever they end.
     expect(agreement(log, frameOf(at(0, 0), "", 3))).toBe("(0,3)")
@@ -76,7 +76,7 @@ describe("Divergence", () => {
     expect(agreement(log, frameOf(at(3, 8), "4@8", 8))).toBe("(3,8) contradicted")
   })
 
-  it("takes what lies before its own start as held, but not places at it that it does not have", () => {
+  it("treats positions before its log start as held, but not unknown positions at the start", () => {
     const log = logOf("3@5", 9, 5)
     expect(holdsPrevious(log, frameOf(at(1, 2), "", 4))).toBe(true)
     expect(holdsPrevious(log, frameOf(at(2, 5), "", 5))).toBe(true)
@@ -103,7 +103,7 @@ describe("Divergence", () => {
     expect(largestHeld(late.markers, late.start, 20, at(2, 3))).toEqual(at(2, 7))
   })
 
-  it("refuses a frame that is no piece of a log", () => {
+  it("rejects an append request that is not a valid piece of a log", () => {
     expect(wellFormed(frameOf(at(1, 5), "2@7 3@7", 9))).toBe(true)
     expect(wellFormed(frameOf(at(1, 5), "2@7 2@8", 9))).toBe(false)
     expect(wellFormed(frameOf(at(1, 5), "2@4", 9))).toBe(false)
@@ -119,7 +119,7 @@ describe("Divergence", () => {
     expect(holds(batch(8, 10)), "reaches beyond the end").toBe(false)
   })
 
-  it("finds the common place of any two logs in as many steps as there are epochs", () => {
+  it("finds the common position of any two logs in as many steps as there are epochs", () => {
     // One history of elections, of which each log saw a part. A log has epoch e if bit e of its mask is set.
     const history = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.nat(3), fc.nat(3)), {
       minLength: 1,

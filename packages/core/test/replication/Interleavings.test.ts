@@ -394,7 +394,7 @@ const total = { elections: 0, truncations: 0, resets: 0, changes: 0, refusals: 0
 
 const steps = fc.array(fc.tuple(fc.nat(9999), fc.nat(999), fc.nat(999)), { size: "max", maxLength: 250 })
 
-test("whatever happens, what was committed stays, and after healing all logs are equal", () => {
+test("committed records always survive, and all logs are equal after healing", () => {
   fc.assert(
     fc.property(steps, fc.integer({ min: 1, max: 3 }), fc.nat(TEMPERAMENTS - 1), (list, minInSync, temperament) => {
       const model = new Model(minInSync)

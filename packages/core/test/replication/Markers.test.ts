@@ -5,7 +5,7 @@ import { Markers } from "../../src/replication/Markers.ts"
 const marker = (epoch: number, offset: number, unclean = false) => ({ epoch, offset, unclean })
 
 describe("Markers", () => {
-  it("lists what lies between two places in log order", () => {
+  it("lists the entries between two positions in log order", () => {
     const markers = new Markers([marker(0, 0), marker(2, 5), marker(3, 5, true), marker(6, 9)])
     expect(markers.between(0, 5)).toEqual([marker(2, 5), marker(3, 5, true)])
     expect(markers.between(2, 8)).toEqual([marker(3, 5, true)])
@@ -15,7 +15,7 @@ describe("Markers", () => {
     expect(() => new Markers([])).toThrow("record for its log start")
   })
 
-  it("lets a log be cut below its high watermark only across an unclean election that it does not know (rule 21)", () => {
+  it("allows truncation below the high watermark only across an unclean election that the log does not know (rule 21)", () => {
     const markers = new Markers([marker(0, 0), marker(2, 5, true), marker(4, 9)])
     expect(markers.uncleanEpoch).toBe(2)
     expect(markers.missUnclean(-1)).toBe(false)
@@ -27,7 +27,7 @@ describe("Markers", () => {
     expect(markers.missUnclean(2)).toBe(true)
   })
 
-  it("remembers an unclean epoch whose marker the log start has passed", () => {
+  it("remembers an unclean epoch after the log start has passed its start record", () => {
     const markers = new Markers([marker(0, 0), marker(2, 5, true), marker(4, 9), marker(6, 20)])
     markers.startAt(10)
     expect(markers.all()).toEqual([marker(4, 10, true), marker(6, 20)])

@@ -54,7 +54,7 @@ class Bench {
 }
 
 describe("Replica", () => {
-  it("leaves an epoch before it says anything of the next (rule 5)", () => {
+  it("leaves an epoch before it reports the next (rule 5)", () => {
     const bench = new Bench()
     const from = bench.events.length
     bench.elect(1, "A")
@@ -75,7 +75,7 @@ describe("Replica", () => {
     expect(a.live.append(0, 1, 1)).toEqual({ _tag: "Refused", reason: "not-leader" })
   })
 
-  it("changes nothing by planning, and refuses a plan that is older than what has happened since", () => {
+  it("planning changes nothing, and an outdated plan is rejected", () => {
     const { world } = new Bench()
     const a = world.node("A")
     world.append(a, 3, false)
@@ -89,7 +89,7 @@ describe("Replica", () => {
     expect(a.live.progress(1)).toMatchObject({ mode: "probe", next: ORIGIN, inflightBytes: 0 })
   })
 
-  it("bounds what is on the way to one follower, by bytes and by frames, and delays no other", () => {
+  it("limits in-flight bytes and requests per follower, and delays no other follower", () => {
     const { world } = new Bench({ inflightBytesMax: 10, inflightFramesMax: 3 })
     const a = world.node("A")
     for (let i = 0; i < 8; i++) world.append(a, 6, false)
@@ -103,7 +103,7 @@ describe("Replica", () => {
     expect(world.nodes.map((node) => node.live.highWatermark)).toEqual([48, 48, 48])
   })
 
-  it("takes followers for in sync, and learners for caught up, that are always a moment behind under a steady load", () => {
+  it("keeps followers in sync and learners caught up if they lag slightly under steady load", () => {
     const bench = new Bench({ lagTimeMaxMs: 1_000 })
     const { world, assignment } = bench
     const [a, b, c] = world.nodes
@@ -125,7 +125,7 @@ describe("Replica", () => {
     expect(bench.eventsOf("A")).toContain("CaughtUp")
   })
 
-  it("says once that a peer may be sent to, until somebody plans", () => {
+  it("reports a peer as sendable once, until the next plan", () => {
     const { world } = new Bench()
     const a = world.node("A")
     const counted: Array<number> = []
@@ -158,7 +158,7 @@ describe("Replica", () => {
     expect(counted).toEqual([1, 2])
   })
 
-  it("notes the high watermark behind the data that it covers, now and then (rule 3)", () => {
+  it("periodically records the high watermark after the data that it covers (rule 3)", () => {
     const { world, ...bench } = new Bench({ highWatermarkNoteOffsets: 5 })
     const a = world.node("A")
     for (let i = 0; i < 6; i++) {
@@ -201,7 +201,7 @@ describe("Replica", () => {
     expect([b.live.epoch, b.live.role]).toEqual([3, "follower"])
   })
 
-  it("steps down on a refusal of a replica that it sends to, and on no other", () => {
+  it("steps down only if a replica that it sends to rejects it", () => {
     const bench = new Bench()
     const { world } = bench
     const a = world.node("A")
@@ -218,7 +218,7 @@ describe("Replica", () => {
     expect(a.live.role).toBe("none")
   })
 
-  it("asks a silent peer ever more seldom, and at once again after it has answered", () => {
+  it("backs off from an unresponsive peer, and resumes immediately once it responds", () => {
     const { world, assignment } = new Bench({ lagTimeMaxMs: 1e9 })
     const a = world.node("A")
     world.node("B").crash(0)
@@ -245,7 +245,7 @@ describe("Replica", () => {
     expect(a.live.nextDeadline() - world.now).toBe(500)
   })
 
-  it("does not send again without a pause what a follower cannot take", () => {
+  it("pauses before resending what a follower cannot accept", () => {
     const { world } = new Bench()
     const a = world.node("A")
     a.live.disconnected(0, 1)

@@ -13,14 +13,14 @@ describe("Watermarks", () => {
     expect(() => marks.committed(11)).toThrow(/must not pass the log end/)
   })
 
-  it("refuses an append that leaves a hole or reuses an offset", () => {
+  it("rejects an append that leaves a hole or reuses an offset", () => {
     const marks = new Watermarks(0, 5, 5)
     expect(() => marks.appended(6, 8)).toThrow(/must start at the log end/)
     expect(() => marks.appended(4, 8)).toThrow(/must start at the log end/)
     expect(() => marks.appended(5, 5)).toThrow(/at least one offset/)
   })
 
-  it("holds readers of committed records at the oldest open transaction", () => {
+  it("holds read_committed consumers at the oldest open transaction", () => {
     const marks = new Watermarks(0, 0, 0)
     marks.appended(0, 10)
     marks.unstableFrom(3)
@@ -30,7 +30,7 @@ describe("Watermarks", () => {
     expect(marks.lastStableOffset).toBe(10)
   })
 
-  it("cuts only above the high watermark, and starts only below it", () => {
+  it("truncates only above the high watermark, and starts only below it", () => {
     const marks = new Watermarks(0, 0, 0)
     marks.appended(0, 10)
     marks.committed(6)
@@ -65,7 +65,7 @@ describe("Watermarks", () => {
     )
   })
 
-  it("falls only with a cut across an unclean election, and with a reset", () => {
+  it("decreases only on a truncation across an unclean election, or on a reset", () => {
     const marks = new Watermarks(2, 8, 10)
     expect(() => marks.truncated(7)).toThrow("below the high watermark")
     marks.truncatedUncleanly(5)
@@ -79,7 +79,7 @@ describe("Watermarks", () => {
     expect([marks.logStartOffset, marks.highWatermark, marks.logEndOffset]).toEqual([4, 4, 4])
   })
 
-  it("forgets an open transaction that was cut", () => {
+  it("forgets an open transaction that was truncated", () => {
     const marks = new Watermarks(0, 2, 10)
     marks.unstableFrom(5)
     marks.truncated(4)

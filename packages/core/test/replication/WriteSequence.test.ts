@@ -5,7 +5,7 @@ import { PENDING_MAX, WriteSequence } from "../../src/replication/WriteSequence.
 const at = (epoch: number, offset: number) => ({ epoch, offset })
 
 describe("WriteSequence", () => {
-  it("never makes durable what was cut meanwhile", () => {
+  it("never marks records as durable that were truncated meanwhile", () => {
     const writes = new WriteSequence(at(1, 3))
     writes.enqueue(at(1, 10), undefined)
     writes.cut(at(1, 5))
@@ -17,7 +17,7 @@ describe("WriteSequence", () => {
     expect(writes.durablePosition).toEqual(at(2, 5))
   })
 
-  it("lowers what is durable already, and knows nothing durable until a reset is", () => {
+  it("lowers the durable position, and reports nothing as durable until a reset is", () => {
     const writes = new WriteSequence(at(1, 10))
     writes.cut(at(1, 5))
     expect(writes.durablePosition).toEqual(at(1, 5))
@@ -30,7 +30,7 @@ describe("WriteSequence", () => {
     expect(writes.durablePosition).toEqual(at(4, 20))
   })
 
-  it("answers promises in order, with the position of their place, when they are durable (rule 10)", () => {
+  it("responds to promises in order once they are durable, with the position at their write (rule 10)", () => {
     const writes = new WriteSequence(at(1, 10))
     writes.enqueue(at(1, 12), undefined)
     const first = { epoch: 2, position: at(1, 12) }
@@ -45,7 +45,7 @@ describe("WriteSequence", () => {
     expect(() => writes.durable(4)).toThrow("before it is durable")
   })
 
-  it("is bounded: what does not fit becomes durable together", () => {
+  it("is bounded: writes that do not fit become durable together", () => {
     const writes = new WriteSequence(at(0, 0))
     const promise = { epoch: 1, position: at(0, PENDING_MAX + 1) }
     for (let i = 1; i <= PENDING_MAX + 50; i++) writes.enqueue(at(0, i), i === PENDING_MAX + 1 ? promise : undefined)

@@ -88,7 +88,7 @@ describe("an authorizer", () => {
     )
   })
 
-  it("lets super users do everything and says which rule it was", () => {
+  it("allows super users everything, and reports the deciding rule", () => {
     const denial: Acl = {
       resourceType: TOPIC,
       patternType: 3,
@@ -135,7 +135,7 @@ it.each([
   expect(authorizer.authorize(from("alice", client), Operation.READ, TOPIC, "orders")).toBe(!isDenied)
 })
 
-it("remembers no answer for a long name", () => {
+it("does not cache the result for a long name", () => {
   const authorizer = new Authorizer(none, [everything])
   const explain = vi.spyOn(authorizer, "explain")
   const [alice, long] = [from("alice"), "x".repeat(16_000)]

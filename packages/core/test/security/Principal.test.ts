@@ -10,11 +10,11 @@ it("a principal is read as it is written, colons in its name included", () => {
   expect(principalText(anonymous)).toBe("User:ANONYMOUS")
 })
 
-it("half a principal is refused with a sentence", () => {
+it("an incomplete principal is rejected with a message", () => {
   for (const text of ["", "alice", ":alice", "User:"]) expect(Result.isFailure(parsePrincipal(text))).toBe(true)
 })
 
-it("a login by token makes nobody somebody else", () => {
+it("token authentication does not change the principal", () => {
   expect(samePrincipal(anonymous, { ...anonymous, token: true })).toBe(true)
   expect(samePrincipal(anonymous, { ...anonymous, type: "Group" })).toBe(false)
 })

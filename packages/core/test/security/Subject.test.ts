@@ -32,7 +32,7 @@ it.each(NAMES)("writes %j as Java does, in certificates with and without a versi
   expect(subjectOf(certificate(name, ""))).toBe(text)
 })
 
-it("makes no name of what it can read only a part of", () => {
+it("returns no name for a subject that it can only partly read", () => {
   const [, name] = NAMES[0]
   const whole = certificate(name)
   for (let end = 0; end < whole.length; end++) expect(subjectOf(whole.subarray(0, end))).toBeUndefined()

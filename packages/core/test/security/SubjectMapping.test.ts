@@ -18,7 +18,7 @@ describe("the name of a client with a certificate", () => {
     ["RULE:^CN=nobody$/x/", undefined]
   ])("%s", (rules, name) => expect(named(rules)).toEqual(Result.succeed(name)))
 
-  it.each(["RULE:x", "DEFAULT,nonsense", "RULE:(/x/"])("refuses %s", (rules) => {
+  it.each(["RULE:x", "DEFAULT,nonsense", "RULE:(/x/"])("rejects %s", (rules) => {
     expect(Result.isFailure(subjectMapping(rules))).toBe(true)
   })
 })

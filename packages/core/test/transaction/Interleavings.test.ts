@@ -237,7 +237,7 @@ const step: fc.Arbitrary<Step> = fc.record({
   log: fc.constantFrom("commit", "commit", "commit", "hold", "fail")
 })
 
-test("promises of the coordinator hold in any order of events", () => {
+test("the coordinator's guarantees hold in any order of events", () => {
   let promises = 0
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 120, size: "max" }), (steps) => {

@@ -4,7 +4,7 @@ import { countPartitions, holds, partitionSet, union } from "../../src/transacti
 
 const topics = fc.array(fc.tuple(fc.constantFrom("a", "b", "c"), fc.array(fc.nat({ max: 20 }))))
 
-test("a union holds what either set does, in order, and is the set itself where nothing is new", () => {
+test("a union holds the partitions of both sets in order, and is the same set if nothing is new", () => {
   fc.assert(
     fc.property(topics, topics, (some, others) => {
       const [set, added] = [partitionSet(some), partitionSet(others)]

@@ -98,12 +98,12 @@ describe("EndTxn", () => {
     expect([ask(false, before), ask(false, producer), ask(true, before), ask(true, producer)]).toEqual(expected)
   })
 
-  test("raises the epoch for the second generation only, and says with what to go on", () => {
+  test("bumps the epoch only for transactions v2, and returns the identity to continue with", () => {
     expect(producer(ended(true, 0))).toEqual({ producerId: ID, producerEpoch: 4 })
     expect(continuation(ended(true, 2))).toEqual({ producerId: ID, producerEpoch: 5 })
   })
 
-  test("the last epoch is followed by a new id, and a retry of that end is known", () => {
+  test("the last epoch is followed by a new id, and a retry of that EndTxn is recognized", () => {
     const ongoing = open(2, 32_766)
     const ending = of(end(ongoing, producer(ongoing), true, 2, 3_000, takeProducerId))
     expect(continuation(ending)).toEqual({ producerId: FRESH, producerEpoch: 0 })
@@ -124,7 +124,7 @@ describe("InitProducerId", () => {
     expect(name(initialize(second, 60_000, producer(first), 6_000, takeProducerId))).toBe("PRODUCER_FENCED")
   })
 
-  test("a producer that begins again has its epoch raised once, however often it asks", () => {
+  test("a producer that reinitializes has its epoch bumped once, however often it retries", () => {
     const first = begin()
     const again = of(initialize(first, 60_000, producer(first), 5_000, takeProducerId))
     expect(producer(again)).toEqual({ producerId: ID, producerEpoch: 5 })
@@ -134,7 +134,7 @@ describe("InitProducerId", () => {
     )
   })
 
-  test("an open transaction is aborted with an epoch that nobody gets", () => {
+  test("an open transaction is aborted with an epoch that no producer gets", () => {
     const fenced = of(initialize(open(0), 60_000, undefined, 5_000, takeProducerId))
     expect([name(fenced), fenced.producerEpoch]).toEqual(["PrepareAbort", 5])
     expect(name(initialize(fenced, 60_000, undefined, 5_000, takeProducerId))).toBe("CONCURRENT_TRANSACTIONS")
@@ -144,7 +144,7 @@ describe("InitProducerId", () => {
     })
   })
 
-  test("after the last epoch comes a new id, also when the last one was used to fence", () => {
+  test("after the last epoch comes a new id, even if the last one was used to fence", () => {
     const last = begin(32_766)
     expect(producer(of(initialize(last, 60_000, undefined, 5_000, takeProducerId)))).toEqual({
       producerId: FRESH,
@@ -155,7 +155,7 @@ describe("InitProducerId", () => {
     expect(producer(complete(fenced, 6_000))).toEqual({ producerId: FRESH, producerEpoch: 0 })
   })
 
-  test("without an id at hand the producer comes again", () => {
+  test("the producer must retry if no id is available", () => {
     expect(name(initialize(undefined, 60_000, undefined, 0, () => -1))).toBe("COORDINATOR_LOAD_IN_PROGRESS")
     expect(name(end(open(2, 32_766), { producerId: ID, producerEpoch: 32_766 }, true, 2, 0, () => -1))).toBe(
       "CONCURRENT_TRANSACTIONS"
@@ -164,7 +164,7 @@ describe("InitProducerId", () => {
 })
 
 describe("AddPartitionsToTxn", () => {
-  test("begins a transaction with the first partition and keeps its beginning", () => {
+  test("starts a transaction with the first partition and keeps its start time", () => {
     const ongoing = open(0)
     const more = of(
       enrol(
@@ -190,12 +190,12 @@ describe("AddPartitionsToTxn", () => {
     [{ producerId: 8, producerEpoch: 4 }, "INVALID_PRODUCER_ID_MAPPING"],
     [{ producerId: ID, producerEpoch: 3 }, "PRODUCER_FENCED"],
     [{ producerId: ID, producerEpoch: 5 }, "PRODUCER_FENCED"]
-  ])("refuses %o with %s", (who, expected) => {
+  ])("rejects %o with %s", (who, expected) => {
     expect(name(enrol(open(0), who, PARTITIONS, 0, 9_000))).toBe(expected)
     expect(name(enrol(undefined, who, PARTITIONS, 0, 9_000))).toBe("INVALID_PRODUCER_ID_MAPPING")
   })
 
-  test("waits for the end of the transaction before", () => {
+  test("waits for the previous transaction to end", () => {
     const ending = ended(true, 0)
     expect(name(enrol(ending, producer(ending), PARTITIONS, 0, 9_000))).toBe("CONCURRENT_TRANSACTIONS")
     const next = of(enrol(complete(ending, 9_000), producer(ending), PARTITIONS, 0, 9_500))

@@ -8,7 +8,7 @@ const hex = (bytes: Uint8Array) =>
     .replace(/(.{32})(?=.)/g, "$1\n")
 
 describe("the bytes of a block", () => {
-  it("are these, for ever", () => {
+  it("never change", () => {
     const log = new LogImage({ chunkBytes: 16 << 20, segmentChunks: 4 })
     log.salt = { low: 0x01020304, high: 0x05060708 }
     log.append([{ kind: FrameKind.Vote, stream: 0, payload: new Uint8Array([0xaa]) }])

@@ -35,7 +35,7 @@ const arbitraryFrame: fc.Arbitrary<Frame> = fc
   .map((frame) => (frame.kind === FrameKind.Batch ? { ...frame, payload: batch(frame.payload) } : frame))
 
 describe("a log that was written", () => {
-  it("is read back whole, whatever its frames, chunks, segments and restarts", () => {
+  it("is read back whole, whatever its records, chunks, segments and restarts", () => {
     const step = fc.oneof(
       { weight: 9, arbitrary: fc.array(arbitraryFrame, { maxLength: 2 }) },
       { weight: 1, arbitrary: fc.constant("restart" as const) }
@@ -54,7 +54,7 @@ describe("a log that was written", () => {
     )
   })
 
-  it("is empty where nothing was written, and where only stale blocks of a recycled file are", () => {
+  it("is empty if nothing was written, or a recycled file has only stale blocks", () => {
     const old = new LogImage()
     for (let i = 0; i < 20; i++) old.append([metadata(i)])
     const recycled = new LogImage()
@@ -63,7 +63,7 @@ describe("a log that was written", () => {
     expect(scanned(new LogImage())).toMatchObject({ lastSequence: 0, runs: [] })
   })
 
-  it("goes on over the stale blocks of a recycled file", () => {
+  it("continues over the stale blocks of a recycled file", () => {
     const old = new LogImage()
     for (let i = 0; i < 20; i++) old.append([metadata(i)])
     const log = new LogImage()
@@ -88,7 +88,7 @@ describe("a log that was written", () => {
 })
 
 describe("a torn tail", () => {
-  it("is cut to whole blocks at every byte where the file may end", () => {
+  it("is truncated to whole blocks at every byte where the file may end", () => {
     const log = new LogImage()
     for (const size of [10, 700, 2500, 30]) twoFlights(log, [filled(FrameKind.Batch, size), metadata(size & 255)])
     const whole = log.file(0)
@@ -100,7 +100,7 @@ describe("a torn tail", () => {
     }
   })
 
-  it("is cut at every sector that may not have been written, of the last two flights", () => {
+  it("is truncated at every sector of the last two group commits that may be unwritten", () => {
     const log = new LogImage()
     for (const size of [10, 700, 1500]) twoFlights(log, [metadata(1), filled(FrameKind.Batch, size, size & 255)])
     twoFlights(log, [filled(FrameKind.Batch, 2500)])
@@ -115,7 +115,7 @@ describe("a torn tail", () => {
     }
   })
 
-  it("says how long the unfinished block was to be", () => {
+  it("reports the intended length of the unfinished block", () => {
     const log = new LogImage()
     log.append([metadata(1)])
     const torn = log.append([filled(FrameKind.Metadata, 2000)])
@@ -123,7 +123,7 @@ describe("a torn tail", () => {
     expect(scanned(log).tornBytes).toBe(torn.length)
   })
 
-  it("leaves at most two blocks of which nothing says that they were synced", () => {
+  it("leaves at most two blocks that are not proven to be synced", () => {
     const log = new LogImage()
     const unproven = () => scanned(log).unproven.map(({ start, end }) => ({ address: start, length: end - start }))
     const places = () => log.blocks.map(({ address, length }) => ({ address, length }))
@@ -136,7 +136,7 @@ describe("a torn tail", () => {
     expect(unproven()).toEqual(places().slice(-2))
   })
 
-  it("never gives back a block that stood behind it (rule 32)", () => {
+  it("never returns a block that came after it (rule 32)", () => {
     const log = new LogImage()
     log.append([metadata(1)])
     const torn = log.append([metadata(2)])
@@ -176,7 +176,7 @@ describe("damage (rule 33)", () => {
     return log
   }
 
-  it("is told from a torn tail at every bit: durable blocks are never cut, wrong bytes are never read", () => {
+  it("is distinguished from a torn tail at every bit: durable blocks are never truncated, and wrong bytes never read", () => {
     const log = fiveBlocks()
     const whole = log.file(0).slice()
     for (const block of log.blocks) {
@@ -211,7 +211,7 @@ describe("damage (rule 33)", () => {
     }
   })
 
-  it("is a segment file that is missing between two others, or whose beginning is", () => {
+  it("includes a segment file that is missing between two others, or lacks its start", () => {
     const log = new LogImage()
     for (let i = 0; i < 6; i++) log.append([filled(FrameKind.Metadata, 6000, i)])
     const missing = new LogImage()
@@ -242,7 +242,7 @@ describe("damage (rule 33)", () => {
     expect(log.read(scanned(log))).toEqual([metadata(1)])
   })
 
-  it("is a log of another format or geometry, said by name", () => {
+  it("includes a log of another format or geometry, which is named", () => {
     const log = new LogImage()
     log.append([metadata(1)])
     const view = new DataView(log.file(0).buffer)

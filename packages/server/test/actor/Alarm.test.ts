@@ -17,7 +17,7 @@ const makeClock = () => {
   return { clock, deadlines }
 }
 
-it("rings at once when it is on time, and when it is late after what came meanwhile", async () => {
+it("fires immediately if on time, and after pending events if late", async () => {
   const { clock, deadlines } = makeClock()
   const told: Array<string> = []
   const alarm = new Alarm(
@@ -40,7 +40,7 @@ it("rings at once when it is on time, and when it is late after what came meanwh
   expect(told.slice(1)).toEqual(["a message", "rings at 900"])
 })
 
-it("does not ring after a stop, however late it was", async () => {
+it("does not fire after a stop, however late it was", async () => {
   const { clock, deadlines } = makeClock()
   const alarm = new Alarm(
     deadlines,

@@ -38,7 +38,7 @@ it.effect("wakes for a deadline that is earlier than the one it sleeps for", () 
   )
 )
 
-it.effect("does not call for what was removed", () =>
+it.effect("does not fire a removed deadline", () =>
   onDeadlines((deadlines, fired) =>
     Effect.gen(function* () {
       const gone = deadlines.add(10, () => fired.push("gone"))
@@ -52,7 +52,7 @@ it.effect("does not call for what was removed", () =>
   )
 )
 
-it.effect("takes a deadline that is added by one that expires", () =>
+it.effect("accepts a deadline that an expiring one adds", () =>
   onDeadlines((deadlines, fired) =>
     Effect.gen(function* () {
       deadlines.add(10, () => void deadlines.add(5, () => fired.push("second")))

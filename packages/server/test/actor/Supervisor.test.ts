@@ -15,7 +15,7 @@ const dying = (deaths: number) => {
   return { state, run }
 }
 
-it.effect("starts a fiber again after a growing pause, and counts", () =>
+it.effect("restarts a fiber with a growing backoff, and counts restarts", () =>
   Effect.gen(function* () {
     const { state, run } = dying(3)
     const deaths: Array<string> = []
@@ -100,7 +100,7 @@ it.effect("a failure is treated like a defect", () =>
   }).pipe(Effect.scoped, quiet)
 )
 
-it.effect("what ends by itself, or with its scope, is not started again", () =>
+it.effect("a fiber that ends on its own or with its scope is not restarted", () =>
   Effect.gen(function* () {
     let runs = 0
     let down = 0

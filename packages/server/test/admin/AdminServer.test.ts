@@ -15,12 +15,12 @@ describe("the admin port", () => {
   })
   afterAll(() => node.close())
 
-  it("says that the node lives and serves", async () => {
+  it("reports that the node is live and ready", async () => {
     expect(await ask(node, "/health")).toMatchObject({ status: 200, json: { status: "up" } })
     expect(await ask(node, "/ready")).toMatchObject({ status: 200, json: { status: "ready" } })
   })
 
-  it("answers a call as plain JSON, by GET and by POST", async () => {
+  it("serves a call as plain JSON, by GET and by POST", async () => {
     const status = { node: 1, clusterId: node.report.clusterId, nodes: [{ node: 1, kafka: node.bootstrap }] }
     expect(await ask(node, "/api/Status")).toMatchObject({ status: 200, json: status })
     expect(await call(node, "Status", {})).toMatchObject({ status: 200, json: status })
@@ -33,7 +33,7 @@ describe("the admin port", () => {
     expect(page.text).toContain(`\nchronik_node_info{node="1",cluster="${node.report.clusterId}"} 1\n`)
   })
 
-  it("answers the typed client of effect/rpc", async () => {
+  it("serves the typed client of effect/rpc", async () => {
     const url = `http://127.0.0.1:${node.report.admin!.port}/rpc`
     const protocol = RpcClient.layerProtocolHttp({ url }).pipe(
       Layer.provide([FetchHttpClient.layer, RpcSerialization.layerNdjson])
@@ -56,7 +56,7 @@ describe("the admin port", () => {
     ["/rpc", {}, 405, "POST"],
     ["/rpc", { method: "POST", body: "nonsense" }, 400, "one JSON message per line"],
     ["/rpc", { method: "POST", body: "x".repeat(1024 * 1024 + 1) }, 413, "the limit is 1048576"]
-  ])("refuses %s with a sentence (%#)", async (path, asked, status, sentence) => {
+  ])("rejects %s with a message (%#)", async (path, asked, status, sentence) => {
     const answer = await ask(node, path, asked)
     expect(answer).toMatchObject({ status, json: { message: expect.stringContaining(sentence) } })
   })
@@ -67,14 +67,14 @@ describe("the admin port", () => {
     [{ "sec-fetch-site": "cross-site" }, "another site"],
     [{ "sec-fetch-site": "same-site" }, "another site"],
     [{ host: "evil.example" }, "evil.example"]
-  ])("refuses a page of another origin, which brings %j", async (headers, named) => {
+  ])("rejects a cross-origin request with %j", async (headers, named) => {
     for (const path of ["/api/Status", "/rpc", "/health"]) {
       const answer = await ask(node, path, { headers })
       expect(answer).toMatchObject({ status: 403, json: { message: expect.stringContaining(named) } })
     }
   })
 
-  it("opens the console for whoever follows a link, and for nothing else of another page", async () => {
+  it("allows cross-site navigation to the console, and no other cross-site request", async () => {
     const link = { "sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate", "sec-fetch-dest": "document" }
     const page = await ask(node, "/", { headers: link })
     expect(page).toMatchObject({ status: 200, headers: { "content-type": "text/html; charset=utf-8" } })
@@ -94,21 +94,21 @@ describe("the admin port", () => {
     expect((await ask(node, "/api/Status", { headers: link })).status).toBe(403)
   })
 
-  it("answers a page of its own", async () => {
+  it("serves a same-origin request", async () => {
     const host = `localhost:${node.report.admin!.port}`
     const headers = { host, origin: `http://${host}`, "sec-fetch-site": "same-origin" }
     expect((await ask(node, "/api/Status", { headers })).status).toBe(200)
   })
 })
 
-describe("an admin port with a key", () => {
+describe("an admin port with a token", () => {
   let node: RunningNode
   beforeAll(async () => {
     node = await startNode({ admin: { ...ANY_PORT, key: new TextEncoder().encode(KEY) } })
   })
   afterAll(() => node.close())
 
-  it.each([undefined, "Bearer wrong", `Basic ${KEY}`, "Bearer ", `Bearer ${KEY}x`])("refuses %j", async (given) => {
+  it.each([undefined, "Bearer wrong", `Basic ${KEY}`, "Bearer ", `Bearer ${KEY}x`])("rejects %j", async (given) => {
     const headers = given === undefined ? {} : { authorization: given }
     for (const path of ["/api/Status", "/rpc", "/api", "/metrics", "/nothing"]) {
       const answer = await ask(node, path, { headers })
@@ -116,20 +116,20 @@ describe("an admin port with a key", () => {
     }
   })
 
-  it("lets in who has it, by whatever name the machine is called; probes need none", async () => {
+  it("accepts the token under any host name, and probes need none", async () => {
     const headers = { authorization: `Bearer ${KEY}`, host: "broker.example:9094" }
     expect((await ask(node, "/api/Status", { headers })).status).toBe(200)
     expect((await ask(node, "/ready")).status).toBe(200)
   })
 
-  it("gives the console's page to all, which then asks for the key", async () => {
+  it("serves the console's page without a token, and the page then asks for it", async () => {
     expect((await ask(node, "/")).status).toBe(200)
     expect((await ask(node, "/console/console.js")).status).toBe(200)
   })
 })
 
-describe("a taken port", () => {
-  it("keeps a node from starting only when it was asked for by its number", async () => {
+describe("a port in use", () => {
+  it("prevents startup only if it was configured explicitly", async () => {
     await using first = closing(await startNode({ admin: ANY_PORT }))
     const { port } = first.node.report.admin!
     await expect(startNode({ admin: { ...ANY_PORT, port } })).rejects.toThrow(String(port))
@@ -138,7 +138,7 @@ describe("a taken port", () => {
     expect((await ask(second.node, "/ready")).status).toBe(200)
   })
 
-  it("is none when the node has no admin port", async () => {
+  it("does not matter if the node has no admin port", async () => {
     await using off = closing(await startNode({ admin: "off" }))
     expect(off.node.report.admin).toBeUndefined()
   })

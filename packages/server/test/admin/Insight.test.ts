@@ -51,7 +51,7 @@ describe("records", () => {
     await done("CreateTopic", { topic: "orders", partitions: 3 })
   })
 
-  it("are written, found again, searched and cut", async () => {
+  it("are written, read, searched and deleted", async () => {
     const records = [
       { key: "a", value: "one" },
       { key: "b", value: "two", headers: [{ name: "source", value: "Shop" }] },
@@ -72,7 +72,7 @@ describe("records", () => {
     expect(await done("Records", { topic: "orders", from: "latest" })).toEqual([])
   })
 
-  it("come as they are written", async () => {
+  it("are streamed as they are written", async () => {
     const write = (value: string) => done("Produce", { topic: "orders", records: [{ key: "x", value }] })
     await write("new 1")
     const path = "/api/Records?topic=orders&follow=true&search=new&from=earliest"
@@ -83,7 +83,7 @@ describe("records", () => {
     ["Records", { topic: "nobody" }, 404, "nobody"],
     ["Records", { topic: "orders", partitions: [7] }, 400, "no partition 7"],
     ["Produce", { topic: "nobody", records: [] }, 404, "nobody"]
-  ])("%s %j is refused", async (tag, payload, status, sentence) => {
+  ])("%s %j is rejected", async (tag, payload, status, sentence) => {
     expect(await call(node, tag, payload)).toMatchObject({
       status,
       json: { message: expect.stringContaining(sentence) }
@@ -91,7 +91,7 @@ describe("records", () => {
   })
 })
 
-describe("what goes on inside", () => {
+describe("the node's internals", () => {
   it("shows where the time of the last produce went", async () => {
     await done("Produce", { topic: "orders", records: [{ key: "x", value: "traced" }] })
     const [trace] = (await done("Traces", { order: "last", api: "produce", limit: 1 })) as ReadonlyArray<{
@@ -101,7 +101,7 @@ describe("what goes on inside", () => {
     expect(trace!.spans.map(({ name }) => name)).toEqual(expect.arrayContaining(["append", "write", "commit"]))
   })
 
-  it("shows a record that nobody waited for, too", async () => {
+  it("also shows a record that no client waited for", async () => {
     const kafka = new Kafka({ brokers: [node.bootstrap], logLevel: logLevel.NOTHING })
     const producer = kafka.producer()
     await producer.connect()
@@ -113,7 +113,7 @@ describe("what goes on inside", () => {
     await producer.disconnect()
   })
 
-  it("tells of fibers and metrics", async () => {
+  it("reports fibers and metrics", async () => {
     expect(await done("Fibers", { search: "batch proposer" })).toMatchObject({
       fibers: [{ name: "batch proposer", status: "waiting", waitsFor: "a group commit" }]
     })
@@ -127,7 +127,7 @@ describe("what goes on inside", () => {
     })
   })
 
-  it("tells what happened before, and ends when it is not to follow", async () => {
+  it("returns past events, and ends unless asked to follow", async () => {
     expect(await done("Events", { last: 10, follow: false })).toEqual(expect.any(Array))
     expect((await ask(node, "/api/Events?follow=false")).status).toBe(200)
   })

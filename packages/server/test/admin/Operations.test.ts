@@ -23,7 +23,7 @@ const done = async (tag: string, payload: unknown): Promise<unknown> => {
 }
 
 describe("topics and configs", () => {
-  it("are made, changed, found and deleted", async () => {
+  it("are created, changed, found and deleted", async () => {
     const made = await done("CreateTopic", { topic: "orders", partitions: 3, configs: { "retention.ms": "1000" } })
     expect(made).toEqual({ partitions: 3, replicationFactor: 1 })
     await done("AddPartitions", { topic: "orders", partitions: 4 })
@@ -57,7 +57,7 @@ describe("topics and configs", () => {
     ["AlterConfigs", { kind: "topic", name: "orders", set: { "segment.ms": "x" } }, 400, "INVALID_CONFIG"],
     ["Configs", { kind: "planet", name: "mars" }, 400, "kind"],
     ["Group", { group: "nobody" }, 404, "nobody"]
-  ])("%s %j is refused", async (tag, payload, status, sentence) => {
+  ])("%s %j is rejected", async (tag, payload, status, sentence) => {
     expect(await call(node, tag, payload)).toMatchObject({
       status,
       json: { message: expect.stringContaining(sentence) }
@@ -71,7 +71,7 @@ describe("topics and configs", () => {
 })
 
 describe("groups", () => {
-  it("say how far behind they are, and go on where they are told", async () => {
+  it("report their lag, and can have their offsets reset", async () => {
     await done("CreateTopic", { topic: "read", partitions: 2 })
     await using((client) =>
       Effect.gen(function* () {
@@ -97,7 +97,7 @@ describe("groups", () => {
 })
 
 describe("the cluster", () => {
-  it("tells its nodes and what is wrong, and says why a move is refused", async () => {
+  it("reports its nodes and problems, and explains why a reassignment is rejected", async () => {
     expect(await done("Cluster", {})).toMatchObject({
       controller: 1,
       nodes: [{ node: 1, alive: true }],

@@ -9,7 +9,7 @@ const VALUE_BYTES = 900_000
 /** The part of the 45 MB that the kernel and the intermediate streams may buffer. */
 const TAKEN_MAX = 15_000_000
 
-it("a reader that stops costs little and disturbs nobody", async () => {
+it("a stalled reader costs little and affects no other client", async () => {
   const node = await startNode({ admin: ANY_PORT })
   try {
     await call(node, "CreateTopic", { topic: "large" })

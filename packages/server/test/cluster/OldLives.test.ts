@@ -25,8 +25,8 @@ const lifeOf = (incarnation: number | undefined, directoryId = "disk") => ({
 const oldLives = (image: MetadataImage, found: ReadonlyArray<Uint8Array> = []) =>
   makeOldLives({ takeFound: () => found }, () => image)
 
-describe("a node whose later start is known", () => {
-  it("is old, also when a copy of its disk counts to the same start", () => {
+describe("a node with a known later incarnation", () => {
+  it("is stale, even if a copy of its disk reaches the same start count", () => {
     const isOld = oldLives(replay(emptyImage("cluster"), registration(SECOND), 0).image)
     expect([SECOND, THIRD, COPY_OF_SECOND].map((incarnation) => isOld(lifeOf(incarnation)))).toEqual([
       false,
@@ -35,13 +35,13 @@ describe("a node whose later start is known", () => {
     ])
   })
 
-  it("is old by what the log says of it, before anybody leads", () => {
+  it("is stale according to the log, even before there is a leader", () => {
     const topic = encodeCommand({ _tag: "DeleteTopic", topicId: "gone" })
     const isOld = oldLives(emptyImage("cluster"), [topic, encodeCommand(registration(THIRD))])
     expect([SECOND, THIRD].map((incarnation) => isOld(lifeOf(incarnation)))).toEqual([true, false])
   })
 
-  it("is not made old by a registration that is refused", () => {
+  it("is not made stale by a rejected registration", () => {
     const [real, copy] = [SECOND, COPY_OF_SECOND].map((one) => encodeCommand(registration(one)))
     const byLog = oldLives(emptyImage("cluster"), [real!, copy!])
     const bySnapshot = oldLives(replay(emptyImage("cluster"), registration(SECOND), 0).image, [copy!])
@@ -50,12 +50,12 @@ describe("a node whose later start is known", () => {
     }
   })
 
-  it("stays old when its own registration is the last in the log", () => {
+  it("stays stale if its own registration is the last in the log", () => {
     const found = [THIRD, SECOND].map((one) => encodeCommand(registration(one)))
     expect(oldLives(emptyImage("cluster"), found)(lifeOf(SECOND))).toBe(true)
   })
 
-  it("is another one with another disk, and is believed when it does not say", () => {
+  it("is a different node with a different disk, and is trusted if it reports no incarnation", () => {
     const isOld = oldLives(replay(emptyImage("cluster"), registration(THIRD), 0).image)
     expect([isOld(lifeOf(SECOND, "new disk")), isOld(lifeOf(undefined))]).toEqual([false, false])
   })

@@ -3,8 +3,8 @@ import { LogLevels, make, SETTABLE_LEVELS } from "@chronik-effect/server/config/
 import { Effect } from "effect"
 import { describe, expect, it, vi } from "vitest"
 
-describe("the level of the log", () => {
-  it("goes by Kafka's names, and takes no other", () => {
+describe("the log level", () => {
+  it("accepts only Kafka's level names", () => {
     const levels = make("warn")
     expect(levels.name()).toBe("WARN")
     expect(SETTABLE_LEVELS).toEqual(["DEBUG", "ERROR", "FATAL", "INFO", "TRACE", "WARN"])

@@ -6,7 +6,7 @@ import { advertisedAddress, defaultNodeConfig, makeNodeConfig, NodeConfig } from
 const made = (values: Parameters<typeof makeNodeConfig>[0]) => Result.getOrThrow(makeNodeConfig(values))
 
 describe("makeNodeConfig", () => {
-  it("is a whole node without a word said", () => {
+  it("is complete without any settings", () => {
     expect(made({})).toMatchObject({ nodeId: 1, kafkaPort: 9_092, durability: "durable", defaultPartitions: 1 })
   })
 

@@ -62,7 +62,7 @@ const onTopics = (use: (call: Call, node: MemoryNode) => Effect.Effect<void>, br
 }
 
 describe("ConsumerGroupHeartbeat", () => {
-  it.effect("versions: 0 may come without an id, 1 must bring one", () =>
+  it.effect("version 0 may omit the member id, and version 1 must send it", () =>
     onTopics((call) =>
       Effect.gen(function* () {
         const old = new Member(call, "")
@@ -84,7 +84,7 @@ describe("ConsumerGroupHeartbeat", () => {
     )
   )
 
-  it.effect("topics that come, grow and go are known at the next heartbeat", () =>
+  it.effect("created, expanded and deleted topics are noticed at the next heartbeat", () =>
     onTopics((call, node) =>
       Effect.gen(function* () {
         const a = new Member(call, "a")
@@ -104,7 +104,7 @@ describe("ConsumerGroupHeartbeat", () => {
     )
   )
 
-  it.effect("the group's own configuration goes before the broker's", () =>
+  it.effect("the group's own config overrides the broker's", () =>
     onTopics(
       (call, node) =>
         Effect.gen(function* () {
@@ -123,7 +123,7 @@ describe("ConsumerGroupHeartbeat", () => {
     )
   )
 
-  it.effect("a member that is silent for its session is out", () =>
+  it.effect("a member is removed when its session expires", () =>
     onTopics((call) =>
       Effect.gen(function* () {
         const a = new Member(call, "a")
@@ -306,7 +306,7 @@ describe("the other APIs of groups", () => {
     )
   )
 
-  it.effect("offsets of consumer groups expire when nobody is subscribed to their topic any more", () =>
+  it.effect("a consumer group's offsets expire once no member subscribes to their topic", () =>
     onTopics(
       (call) =>
         Effect.gen(function* () {

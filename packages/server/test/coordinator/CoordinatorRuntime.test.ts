@@ -27,7 +27,7 @@ const cutOff = (node: MemoryNode, isCutOff: boolean) => {
   for (const partition of node.hosted.get(OFFSETS_TOPIC)!) partition.isCutOff = isCutOff
 }
 
-it.effect("whoever asks again at once when he is refused gets the shard that all others get", () => {
+it.effect("a caller that retries immediately after a rejection gets the same shard as all others", () => {
   const node = new MemoryNode({ "group.initial.rebalance.delay.ms": "3000" })
   return withGroups(node, (call) =>
     Effect.gen(function* () {
@@ -53,7 +53,7 @@ it.effect("whoever asks again at once when he is refused gets the shard that all
   )
 })
 
-it.effect("a shard that begins anew knows what the one before it had written, though it was committed later", () => {
+it.effect("a new shard sees its predecessor's writes, even those committed later", () => {
   const node = new MemoryNode()
   node.createTopic("t", TOPIC_ID)
   return withGroups(node, (call) =>

@@ -36,7 +36,7 @@ const ready = (node: MemoryNode, use: (call: Call) => Effect.Effect<void>) =>
   withGroups(node, (call) => Effect.andThen(call(10, 3, { key: "g", keyType: 0 }), use(call)))
 
 describe("FindCoordinator", () => {
-  it.effect("there is no coordinator for who came by a listener that its node does not have", () =>
+  it.effect("there is no coordinator if its node lacks the client's listener", () =>
     withGroups(new MemoryNode(), (_, groups) =>
       Effect.gen(function* () {
         expect(yield* groups.find("g", "PLAINTEXT")).toMatchObject({ errorCode: 0, nodeId: 1 })
@@ -46,7 +46,7 @@ describe("FindCoordinator", () => {
     )
   )
 
-  it.effect("the first question makes the topic, and every version is answered", () => {
+  it.effect("the first request creates the topic, and every version is served", () => {
     const node = new MemoryNode()
     return withGroups(node, (call) =>
       Effect.gen(function* () {
@@ -97,7 +97,7 @@ describe("FindCoordinator", () => {
 })
 
 describe("membership", () => {
-  it.effect("a consumer's whole life, and the frame's bytes are not kept", () =>
+  it.effect("a consumer's whole lifecycle, without retaining the frame's bytes", () =>
     ready(new MemoryNode(), (call) =>
       Effect.gen(function* () {
         const { memberId, generationId } = yield* enter(call)
@@ -267,7 +267,7 @@ describe("offsets", () => {
     )
   })
 
-  it.effect("a generation without a group, in old words and new", () => {
+  it.effect("a generation without a group, in old and new versions", () => {
     const node = new MemoryNode()
     node.createTopic("t", TOPIC_ID)
     return ready(node, (call) =>
@@ -285,7 +285,7 @@ describe("offsets", () => {
     )
   })
 
-  it.effect("a topic that is made anew does not begin with the offsets of the one before it", () => {
+  it.effect("a recreated topic does not inherit its predecessor's offsets", () => {
     const node = new MemoryNode()
     node.createTopic("t", TOPIC_ID)
     const fetch = (call: Call) =>
@@ -310,7 +310,7 @@ describe("offsets", () => {
     })
   })
 
-  it.effect("offsets of a deleted topic go with it, and expired ones by themselves", () => {
+  it.effect("offsets are removed when their topic is deleted or they expire", () => {
     const node = new MemoryNode()
     node.createTopic("t", TOPIC_ID)
     node.createTopic("u", "DDDDDDDDDDDDDDDDDDDDDQ")
@@ -337,7 +337,7 @@ describe("offsets", () => {
 describe("deletion", () => {
   const offset = (partitionIndex: number) => ({ partitionIndex, committedOffset: 1, committedMetadata: "" })
 
-  it.effect("DeleteGroups: every version, each group by itself", () => {
+  it.effect("DeleteGroups: every version, with a result per group", () => {
     const node = new MemoryNode()
     node.createTopic("t", TOPIC_ID)
     return ready(node, (call) =>
@@ -373,7 +373,7 @@ describe("deletion", () => {
     )
   })
 
-  it.effect("OffsetDelete: partitions by themselves, errors of the group at the top", () => {
+  it.effect("OffsetDelete: a result per partition, and group errors at the top level", () => {
     const node = new MemoryNode()
     node.createTopic("t", TOPIC_ID)
     return ready(node, (call) =>
@@ -413,7 +413,7 @@ describe("deletion", () => {
   })
 })
 
-describe("the coordinator's life", () => {
+describe("the coordinator's lifecycle", () => {
   it.effect("only partitions with something to coordinate are loaded, and all of it is back after a restart", () => {
     const node = new MemoryNode()
     node.createTopic("t", TOPIC_ID)
@@ -447,7 +447,7 @@ describe("the coordinator's life", () => {
     })
   })
 
-  it.effect("at the end everybody who waits is answered", () => {
+  it.effect("every waiting request gets a response at shutdown", () => {
     const node = new MemoryNode()
     return Effect.gen(function* () {
       const parked = yield* withGroups(node, (call) =>

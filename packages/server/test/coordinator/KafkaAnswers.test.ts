@@ -190,7 +190,7 @@ const conversation = (call: Call, lines: Array<string>) =>
     show("static leave", yield* call(13, 5, { groupId: "s", members: [{ memberId: "", groupInstanceId: "i1" }] }))
   })
 
-it.effect("Kafka's answers", () => {
+it.effect("Kafka's responses", () => {
   const node = new MemoryNode()
   node.createTopic("q", TOPIC_ID)
   const lines: Array<string> = []

@@ -11,7 +11,7 @@ const matcher = (pattern: string): Matcher => {
 }
 
 describe("regular expressions of clients", () => {
-  it("who compiles before the library is there has made a mistake", () => {
+  it("compiling before the library is loaded is a defect", () => {
     expect(() => makeRegularExpressions().compile("t.*")).toThrow("loaded before it is used")
   })
 
@@ -27,7 +27,7 @@ describe("regular expressions of clients", () => {
     })
   )
 
-  it.effect("what RE2 does not know is refused with a reason", () =>
+  it.effect("syntax that RE2 does not support is rejected with a reason", () =>
     Effect.gen(function* () {
       yield* load
       for (const pattern of ["(", "(?=x)", "\\1", "a{1001}", "x*+", "[z-a]", "(a{1000}){1000}"]) {

@@ -15,7 +15,7 @@ import { MemoryNode, TOPIC_ID } from "./GroupHarness.ts"
 
 const transactionalId = "payments"
 
-it.effect("a defect on the way to the partitions is not the end of it", () => {
+it.effect("survives a defect while writing markers", () => {
   const node = new MemoryNode()
   node.createTopic("t", TOPIC_ID)
   let defects = 1

@@ -55,7 +55,7 @@ const withPeers = <A>(run: (peers: TransactionPeersShape) => Effect.Effect<A, ne
     Effect.scoped(Effect.flatMap(TransactionPeers, run).pipe(Effect.provide(layer), Effect.provide(TestClock.layer())))
   )
 
-it("one that waits for the disk keeps nobody waiting, and one too many is refused at once", () =>
+it("a request that waits for the disk blocks no other, and one over the limit is rejected immediately", () =>
   withPeers((peers) =>
     Effect.gen(function* () {
       const disk = Deferred.makeUnsafe<void>()
@@ -76,7 +76,7 @@ it("one that waits for the disk keeps nobody waiting, and one too many is refuse
     })
   ))
 
-it("nobody waits for ever, and what nobody waits for any more leaves room for others", () =>
+it("no request waits forever, and an abandoned request frees its slot", () =>
   withPeers((peers) =>
     Effect.gen(function* () {
       yield* peers.serve(() => Effect.never)
@@ -89,7 +89,7 @@ it("nobody waits for ever, and what nobody waits for any more leaves room for ot
     })
   ))
 
-it("an answer that dies is a refusal", () =>
+it("a defect in a handler becomes an error response", () =>
   withPeers((peers) =>
     Effect.gen(function* () {
       yield* peers.serve(() => Effect.die(new Error("a planted defect")))
@@ -97,7 +97,7 @@ it("an answer that dies is a refusal", () =>
     })
   ))
 
-it("a node that stops leaves no answer behind", async () => {
+it("a node that stops leaves no response pending", async () => {
   const fibers = Context.get(Context.empty(), Fibers)
   const answers = () =>
     fibers

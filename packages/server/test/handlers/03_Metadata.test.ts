@@ -12,7 +12,7 @@ const named = (...names: ReadonlyArray<string>) => ({ topics: names.map((name) =
 const BASE = [registration(1), creation("a", 1, 2), creation("b", 2)]
 
 describe("Metadata", () => {
-  it.effect("answers in every version with brokers, leaders and ids as far as the version has them", () =>
+  it.effect("returns brokers, leaders and ids in every version that has them", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -32,7 +32,7 @@ describe("Metadata", () => {
     )
   )
 
-  it.effect("refuses a topic that has neither a name nor, from 12 on, an id", () =>
+  it.effect("rejects a topic that has neither a name nor, from 12 on, an id", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -85,7 +85,7 @@ describe("Metadata", () => {
     )
   )
 
-  it.effect("tells authorized operations only when asked, of the cluster in versions 8 to 10 only", () =>
+  it.effect("returns authorized operations only on request, and the cluster's only in versions 8 to 10", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -99,7 +99,7 @@ describe("Metadata", () => {
     )
   )
 
-  it.effect("says LEADER_NOT_AVAILABLE where the leader is fenced, and names no fenced broker", () =>
+  it.effect("returns LEADER_NOT_AVAILABLE if the leader is fenced, and lists no fenced broker", () =>
     onCluster(
       {
         commands: [
@@ -122,7 +122,7 @@ describe("Metadata", () => {
     )
   )
 
-  it.effect("says LISTENER_NOT_FOUND from version 6 on where the leader has no listener of the client's", () => {
+  it.effect("returns LISTENER_NOT_FOUND from version 6 on if the leader lacks the client's listener", () => {
     const endpoints = [{ listener: "INSIDE", host: "127.0.0.1", port: 9093, securityProtocol: "PLAINTEXT" }]
     const { LEADER_NOT_AVAILABLE, LISTENER_NOT_FOUND } = ErrorCode
     return onCluster(
@@ -150,7 +150,7 @@ describe("Metadata", () => {
 })
 
 describe("auto-creation", () => {
-  it.effect("answers with the created topic at once, with the broker's partitions", () =>
+  it.effect("returns the created topic immediately, with the broker's default partition count", () =>
     onCluster({ config: { defaultPartitions: 4 } }, ({ store, serving }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 6, named("new"))
@@ -162,7 +162,7 @@ describe("auto-creation", () => {
     )
   )
 
-  it.effect("is not for clients or brokers that forbid it, nor for illegal names, nor for ids", () =>
+  it.effect("is skipped if the client or broker forbids it, for illegal names, and for ids", () =>
     onCluster({}, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -177,7 +177,7 @@ describe("auto-creation", () => {
     )
   )
 
-  it.effect("is off where the broker says so, also for versions that cannot forbid it", () =>
+  it.effect("is off if the broker disables it, even for versions that cannot forbid it", () =>
     onCluster({ config: { broker: new Map([["auto.create.topics.enable", "false"]]) } }, ({ store }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 0, named("new"))
@@ -187,7 +187,7 @@ describe("auto-creation", () => {
     )
   )
 
-  it.effect("makes 10,000 partitions for one request, and the rest for the next ones", () =>
+  it.effect("creates 10,000 partitions per request, and the rest in later requests", () =>
     onCluster({ config: { defaultPartitions: 2500 } }, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -215,7 +215,7 @@ describe("auto-creation", () => {
     )
   )
 
-  it.effect("goes on for the others when the client that asked first hangs up", () =>
+  it.effect("continues for the other clients if the first one disconnects", () =>
     onCluster({}, ({ log }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -230,7 +230,7 @@ describe("auto-creation", () => {
     )
   )
 
-  it.effect("answers as Kafka when the log does not commit within 2 s, and leaves nothing behind", () =>
+  it.effect("responds as Kafka does if the log does not commit within 2 s, and leaks nothing", () =>
     onCluster({}, ({ store, log }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -244,8 +244,8 @@ describe("auto-creation", () => {
   )
 })
 
-describe("the first answer about a new topic", () => {
-  it.effect("waits until its partitions serve, later ones do not (R10)", () =>
+describe("the first response about a new topic", () => {
+  it.effect("waits until its partitions are ready, and later responses do not", () =>
     onCluster({}, ({ store, serving }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -263,7 +263,7 @@ describe("the first answer about a new topic", () => {
     )
   )
 
-  it.effect("says INVALID_REPLICATION_FACTOR where the broker's default cannot be reached", () =>
+  it.effect("returns INVALID_REPLICATION_FACTOR if the broker's default cannot be met", () =>
     onCluster({ config: { broker: new Map([["default.replication.factor", "3"]]) } }, ({ store }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 12, { ...named("fresh"), allowAutoTopicCreation: true })
@@ -273,7 +273,7 @@ describe("the first answer about a new topic", () => {
     )
   )
 
-  it.effect("says LEADER_NOT_AVAILABLE after 2 s", () =>
+  it.effect("returns LEADER_NOT_AVAILABLE after 2 s", () =>
     onCluster({}, ({ store, serving }) =>
       Effect.gen(function* () {
         const handler = yield* make

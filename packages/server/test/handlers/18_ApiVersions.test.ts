@@ -12,7 +12,7 @@ const SERVED = [CreateTopicsApi, MetadataApi]
 const CLIENT = { clientSoftwareName: "librdkafka", clientSoftwareVersion: "2.15.1" }
 
 describe("ApiVersions", () => {
-  it.effect("tells exactly what is served, sorted, in every version", () =>
+  it.effect("lists exactly the served APIs, sorted, in every version", () =>
     onCluster({}, () =>
       Effect.gen(function* () {
         const handler = yield* make(SERVED)
@@ -29,7 +29,7 @@ describe("ApiVersions", () => {
     )
   )
 
-  it.effect("answers a version that it does not know with error 35 and its own range only", () =>
+  it.effect("responds to an unknown version with error 35 and only its own range", () =>
     onCluster({}, () =>
       Effect.gen(function* () {
         const handler = yield* make(SERVED)
@@ -42,7 +42,7 @@ describe("ApiVersions", () => {
     )
   )
 
-  it.effect("refuses illegal client names and versions from version 3, in the version that was asked (KIP-511)", () =>
+  it.effect("rejects illegal client names and versions from version 3 on, in the requested version (KIP-511)", () =>
     onCluster({}, () =>
       Effect.gen(function* () {
         const handler = yield* make(SERVED)

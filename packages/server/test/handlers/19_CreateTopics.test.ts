@@ -15,7 +15,7 @@ const topic = (name: string, more: Topic = {}): Topic => ({ name, numPartitions:
 const request = (...topics: ReadonlyArray<Topic>) => ({ topics, timeoutMs: 5_000, validateOnly: false })
 
 describe("CreateTopics", () => {
-  it.effect("creates in every version, and tells from 5 on what was made, from 7 its id", () =>
+  it.effect("creates in every version, and returns the topic's settings from version 5 and its id from 7", () =>
     onCluster({}, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -42,7 +42,7 @@ describe("CreateTopics", () => {
     )
   )
 
-  it.effect("answers only when the partitions serve (R10)", () =>
+  it.effect("responds only once the partitions are ready", () =>
     onCluster({}, ({ store, serving }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -58,7 +58,7 @@ describe("CreateTopics", () => {
     )
   )
 
-  it.effect("answers REQUEST_TIMED_OUT when the log does not commit in the request's time (R5)", () =>
+  it.effect("returns REQUEST_TIMED_OUT when the log does not commit in the request's time", () =>
     onCluster({}, ({ store, log }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -73,7 +73,7 @@ describe("CreateTopics", () => {
     )
   )
 
-  it.effect("answers a name given twice once, last and with INVALID_REQUEST, and makes the others", () =>
+  it.effect("rejects a repeated name once, last, with INVALID_REQUEST, and creates the others", () =>
     onCluster({}, ({ store }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 7, request(topic("a"), topic("twice"), topic("twice"), topic("b")))
@@ -88,7 +88,7 @@ describe("CreateTopics", () => {
     )
   )
 
-  it.effect("refuses each bad topic by itself, with a message", () =>
+  it.effect("rejects each invalid topic individually, with a message", () =>
     onCluster({ commands: [registration(1), creation("exists", 1)] }, ({ store }) =>
       Effect.gen(function* () {
         const cases: ReadonlyArray<readonly [Topic, number]> = [
@@ -119,7 +119,7 @@ describe("CreateTopics", () => {
     )
   )
 
-  it.effect("takes assignments as given, and -1 as the broker's default", () =>
+  it.effect("accepts assignments as given, and -1 as the broker's default", () =>
     onCluster({ config: { defaultPartitions: 2 }, commands: [registration(1), registration(2)] }, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -150,7 +150,7 @@ describe("CreateTopics", () => {
     )
   )
 
-  it.effect("makes at most 10,000 partitions a request, whoever counts them", () =>
+  it.effect("creates at most 10,000 partitions per request, however they are specified", () =>
     onCluster({ config: { defaultPartitions: 6_000 } }, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -169,7 +169,7 @@ describe("CreateTopics", () => {
     )
   )
 
-  it.effect("with validateOnly gives the same answer and creates nothing", () =>
+  it.effect("with validateOnly gives the same response and creates nothing", () =>
     onCluster({}, ({ store, log }) =>
       Effect.gen(function* () {
         const handler = yield* make

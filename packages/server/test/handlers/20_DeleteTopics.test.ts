@@ -28,7 +28,7 @@ describe("DeleteTopics", () => {
     )
   )
 
-  it.effect("by id, and tells name and id of what it deleted", () =>
+  it.effect("deletes by id, and returns the deleted topic's name and id", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 6, { topics: [{ name: null, topicId: topicId(2) }] })
@@ -37,7 +37,7 @@ describe("DeleteTopics", () => {
     )
   )
 
-  it.effect("refuses unknown, ambiguous and repeated topics, each by itself", () =>
+  it.effect("rejects unknown, ambiguous and repeated topics, each individually", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 6, {
@@ -64,7 +64,7 @@ describe("DeleteTopics", () => {
     )
   )
 
-  it.effect("answers what is named twice once, whether it exists or not, and deletes none of it", () =>
+  it.effect("responds once for a topic that is named twice, whether it exists or not, and does not delete it", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 6, {
@@ -90,7 +90,7 @@ describe("DeleteTopics", () => {
     )
   )
 
-  it.effect("is refused where deletion is disabled, by the code that the version knows", () =>
+  it.effect("is rejected if deletion is disabled, with the error code that the version supports", () =>
     onCluster({ commands: BASE, config: { broker: new Map([["delete.topic.enable", "false"]]) } }, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -103,7 +103,7 @@ describe("DeleteTopics", () => {
     )
   )
 
-  it.effect("answers REQUEST_TIMED_OUT when the log does not commit", () =>
+  it.effect("returns REQUEST_TIMED_OUT when the log does not commit", () =>
     onCluster({ commands: BASE }, ({ store, log }) =>
       Effect.gen(function* () {
         log.auto = false

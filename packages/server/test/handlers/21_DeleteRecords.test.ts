@@ -27,7 +27,7 @@ const cut = (timeoutMs: number) =>
   })
 
 describe("DeleteRecords", () => {
-  it.effect("waits for the disk as long as the request says, and then says that it does not know", () =>
+  it.effect("waits for the disk until the request's timeout, and then reports an unknown outcome", () =>
     Effect.gen(function* () {
       const asking = yield* Effect.forkChild(cut(2_000), { startImmediately: true })
       yield* TestClock.adjust("1999 millis")
@@ -37,7 +37,7 @@ describe("DeleteRecords", () => {
     }).pipe(Effect.provide(layerOf(() => Effect.never)))
   )
 
-  it.effect("waits for its one sync also where the request has no patience", () =>
+  it.effect("waits for its one sync even if the request has no timeout", () =>
     Effect.gen(function* () {
       const asking = yield* Effect.forkChild(cut(0), { startImmediately: true })
       yield* TestClock.adjust("1 second")
@@ -45,7 +45,7 @@ describe("DeleteRecords", () => {
     }).pipe(Effect.provide(layerOf((offset) => Effect.as(Effect.sleep("1 second"), offset))))
   )
 
-  it.effect("answers what stopped the log", () =>
+  it.effect("returns the error that stopped the log", () =>
     Effect.gen(function* () {
       expect(yield* cut(1_000)).toEqual([3, -1, ErrorCode.NOT_LEADER_OR_FOLLOWER])
     }).pipe(
@@ -53,7 +53,7 @@ describe("DeleteRecords", () => {
     )
   )
 
-  it.effect("answers KAFKA_STORAGE_ERROR when the write-ahead log has failed", () =>
+  it.effect("returns KAFKA_STORAGE_ERROR when the write-ahead log has failed", () =>
     Effect.gen(function* () {
       expect(yield* cut(1_000)).toEqual([3, -1, ErrorCode.KAFKA_STORAGE_ERROR])
     }).pipe(Effect.provide(layerOf(() => Effect.fail(new WalFailed({ reason: "EIO" })))))

@@ -7,24 +7,22 @@ import { make } from "../../src/handlers/22_InitProducerId.ts"
 import { MetadataError } from "../../src/metadata/MetadataStore.ts"
 import { callerOf } from "./Caller.ts"
 
-it.effect(
-  "while nobody gives out producer ids, every producer is told to ask again, and not to look for a coordinator",
-  () =>
-    Effect.gen(function* () {
-      const { handle } = yield* make
-      for (const transactionalId of [null, "t"]) {
-        const request = { transactionalId, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 }
-        const answer = yield* handle({ ...request, enable2Pc: false, keepPreparedTxn: false }, callerOf(5))
-        expect(answer).toMatchObject({ errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, producerId: -1 })
-      }
-    }).pipe(
-      Effect.provideService(ProducerIds, {
-        take: Effect.fail(NOBODY),
-        stocked: Effect.fail(NOBODY),
-        takeNow: () => -1
-      }),
-      Effect.provideService(TransactionCoordinator, { ask: () => Effect.never } as never)
-    )
+it.effect("while no producer ids are available, producers are told to retry, not to find a coordinator", () =>
+  Effect.gen(function* () {
+    const { handle } = yield* make
+    for (const transactionalId of [null, "t"]) {
+      const request = { transactionalId, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 }
+      const answer = yield* handle({ ...request, enable2Pc: false, keepPreparedTxn: false }, callerOf(5))
+      expect(answer).toMatchObject({ errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, producerId: -1 })
+    }
+  }).pipe(
+    Effect.provideService(ProducerIds, {
+      take: Effect.fail(NOBODY),
+      stocked: Effect.fail(NOBODY),
+      takeNow: () => -1
+    }),
+    Effect.provideService(TransactionCoordinator, { ask: () => Effect.never } as never)
+  )
 )
 
 const NOBODY = new MetadataError({ reason: "timeout", message: "no leader of the metadata log" })

@@ -74,7 +74,7 @@ describe("DescribeConfigs of a topic", () => {
     )
   )
 
-  it.effect("takes null and empty key lists as all, and leaves out unknown keys", () =>
+  it.effect("treats null and empty key lists as all keys, and omits unknown keys", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -87,7 +87,7 @@ describe("DescribeConfigs of a topic", () => {
     )
   )
 
-  it.effect("refuses unknown topics and illegal names", () =>
+  it.effect("rejects unknown topics and illegal names", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -150,7 +150,7 @@ describe("DescribeConfigs of a broker", () => {
   )
 })
 
-describe("DescribeConfigs of what need not exist", () => {
+describe("DescribeConfigs of resources that need not exist", () => {
   const altered = (resourceType: 16 | 32, name: string, value: string) => ({
     _tag: "AlterConfigs" as const,
     resourceType,
@@ -200,8 +200,8 @@ describe("DescribeConfigs of what need not exist", () => {
   )
 })
 
-describe("DescribeConfigs, as Kafka has it", () => {
-  it.effect("leaves out what stands before the key's own name among its synonyms", () =>
+describe("DescribeConfigs, compatibility with Kafka", () => {
+  it.effect("omits the synonyms that precede the key's own name", () =>
     onCluster({ commands: [registration(1), creation("t", 1)], config: STATIC }, () =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -217,7 +217,7 @@ describe("DescribeConfigs, as Kafka has it", () => {
     )
   )
 
-  it.effect("keeps a broker's key that nobody knows, and shows it as a secret", () =>
+  it.effect("keeps an unknown broker key, and shows it as sensitive", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         yield* store.propose({
@@ -235,7 +235,7 @@ describe("DescribeConfigs, as Kafka has it", () => {
     )
   )
 
-  it.effect("answers a resource that is named twice twice, and too many not at all", () =>
+  it.effect("responds twice for a resource that is named twice, and rejects too many resources", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make

@@ -36,7 +36,7 @@ describe("AlterConfigs", () => {
     )
   )
 
-  it.effect("replaces those of brokers, groups and client metrics", () =>
+  it.effect("replaces the configs of brokers, groups and client metrics", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -89,7 +89,7 @@ describe("AlterConfigs", () => {
     )
   )
 
-  it.effect("answers a resource that is named twice for each time, and changes it by neither", () =>
+  it.effect("responds to each entry of a resource that is named twice, and applies neither", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 2, { resources: [of(2, "u"), of(2, "t"), of(2, "t")] })
@@ -103,7 +103,7 @@ describe("AlterConfigs", () => {
     )
   )
 
-  it.effect("honours validateOnly", () =>
+  it.effect("honors validateOnly", () =>
     onCluster({ commands: BASE }, ({ log }) =>
       Effect.gen(function* () {
         const before = log.proposed.length
@@ -117,7 +117,7 @@ describe("AlterConfigs", () => {
     )
   )
 
-  it.effect("answers REQUEST_TIMED_OUT when the log does not commit", () =>
+  it.effect("returns REQUEST_TIMED_OUT when the log does not commit", () =>
     onCluster({ commands: BASE }, ({ log }) =>
       Effect.gen(function* () {
         log.auto = false

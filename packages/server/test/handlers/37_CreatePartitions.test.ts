@@ -14,7 +14,7 @@ const more = (name: string, count: number, assignments: ReadonlyArray<ReadonlyAr
 })
 
 describe("CreatePartitions", () => {
-  it.effect("adds partitions in every version, and answers when they serve", () =>
+  it.effect("adds partitions in every version, and responds once they are ready", () =>
     onCluster({ commands: BASE }, ({ store, serving }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -28,7 +28,7 @@ describe("CreatePartitions", () => {
     )
   )
 
-  it.effect("refuses what is no increase, unknown, doubled or wrongly assigned", () =>
+  it.effect("rejects a count that does not grow, unknown or repeated topics, and invalid assignments", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 3, {
@@ -46,7 +46,7 @@ describe("CreatePartitions", () => {
   )
 
   it.effect(
-    "leaves the coordinators' topics as they are: each group and transaction has its place by their number",
+    "leaves the coordinators' topics unchanged, because groups and transactions are placed by partition count",
     () =>
       onCluster({ commands: [...BASE, { ...creation("__consumer_offsets", 3), internal: true }] }, ({ store }) =>
         Effect.gen(function* () {
@@ -57,7 +57,7 @@ describe("CreatePartitions", () => {
       )
   )
 
-  it.effect("honours validateOnly", () =>
+  it.effect("honors validateOnly", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 3, { topics: [more("a", 5), more("b", 0)], validateOnly: true })
@@ -67,7 +67,7 @@ describe("CreatePartitions", () => {
     )
   )
 
-  it.effect("of the same topic by two requests at once: one is refused, none is applied twice", () =>
+  it.effect("of the same topic by two requests at once: one is rejected, none is applied twice", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* make

@@ -43,7 +43,7 @@ const apis = Effect.gen(function* () {
 })
 
 describe("delegation tokens", () => {
-  it.effect("are made, renewed up to their greatest age, and end", () =>
+  it.effect("are created, renewed up to their maximum lifetime, and expired", () =>
     onCluster({ config: { broker: broker.staticValues } }, ({ store }) =>
       Effect.gen(function* () {
         const { create, renew, expire, ids } = yield* apis
@@ -78,7 +78,7 @@ describe("delegation tokens", () => {
     )
   )
 
-  it.effect("are not for those who are unknown, or known by one", () =>
+  it.effect("are not issued to anonymous or token-authenticated clients", () =>
     onCluster({ config: { broker: broker.staticValues } }, () =>
       Effect.gen(function* () {
         const { create, ids } = yield* apis
@@ -91,7 +91,7 @@ describe("delegation tokens", () => {
     )
   )
 
-  it.effect("need a key of the broker's", () =>
+  it.effect("need the broker's secret key", () =>
     onCluster({}, () =>
       Effect.gen(function* () {
         const { create, renew, expire } = yield* apis

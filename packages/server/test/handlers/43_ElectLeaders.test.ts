@@ -48,7 +48,7 @@ describe("ElectLeaders", () => {
       ...partitionResult.map(({ partitionId, errorCode }) => `${partitionId}: ${errorCode}`)
     ])
 
-  it.effect("a leader that leads needs no election; in every version", () =>
+  it.effect("an active leader needs no election, in every version", () =>
     Effect.gen(function* () {
       for (const version of [0, 1, 2]) {
         const answer = yield* elect(version, PREFERRED, [["a", [0, 1, 0]]])
@@ -61,7 +61,7 @@ describe("ElectLeaders", () => {
     })
   )
 
-  it.effect("a leader that this node cannot make is not available", () =>
+  it.effect("a leader that this node cannot elect is reported as not available", () =>
     Effect.gen(function* () {
       expect(
         told(
@@ -103,7 +103,7 @@ describe("ElectLeaders", () => {
     })
   )
 
-  it.effect("all partitions: only those are named that need a leader", () =>
+  it.effect("a request for all partitions lists only those that need a leader", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make

@@ -38,7 +38,7 @@ describe("IncrementalAlterConfigs", () => {
     )
   )
 
-  it.effect("changes all of a resource or nothing of it, each resource by itself", () =>
+  it.effect("applies each resource's changes atomically and independently", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 1, {
@@ -59,7 +59,7 @@ describe("IncrementalAlterConfigs", () => {
     )
   )
 
-  it.effect("refuses a resource given twice, and changes it by neither", () =>
+  it.effect("rejects a resource that is named twice, and applies neither entry", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 1, {
@@ -75,7 +75,7 @@ describe("IncrementalAlterConfigs", () => {
     )
   )
 
-  it.effect("honours validateOnly", () =>
+  it.effect("honors validateOnly", () =>
     onCluster({ commands: BASE }, ({ store, log }) =>
       Effect.gen(function* () {
         const before = log.proposed.length
@@ -130,7 +130,7 @@ describe("IncrementalAlterConfigs", () => {
     )
   )
 
-  it.effect("sets the level of the log on this node alone, and nothing else of it", () =>
+  it.effect("sets the log level on this node only, and no other logger setting", () =>
     onCluster({ commands: BASE }, ({ log }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -174,7 +174,7 @@ describe("IncrementalAlterConfigs", () => {
     )
   )
 
-  it.effect("takes 10,000 resources in a request, and refuses more as a whole", () =>
+  it.effect("accepts 10,000 resources in a request, and rejects more as a whole", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -200,7 +200,7 @@ describe("IncrementalAlterConfigs", () => {
     )
   )
 
-  it.effect("answers REQUEST_TIMED_OUT when the log does not commit", () =>
+  it.effect("returns REQUEST_TIMED_OUT when the log does not commit", () =>
     onCluster({ commands: BASE }, ({ store, log }) =>
       Effect.gen(function* () {
         log.auto = false

@@ -73,7 +73,7 @@ describe("AlterPartitionReassignments", () => {
     )
   }
 
-  it.effect("another number of replicas only where the request allows it, which its version must say", () =>
+  it.effect("changes the replica count only if the request allows it, which depends on its version", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -98,7 +98,7 @@ describe("AlterPartitionReassignments", () => {
   )
 })
 
-describe("what an operator gives a topic that is short of replicas", () => {
+describe("an operator's assignment for a topic that is short of replicas", () => {
   const given = (replicas: ReadonlyArray<number>) =>
     onCluster({ commands: [...BASE, wantedReplicasCommand(topicId(1), 3)] }, ({ store }) =>
       Effect.gen(function* () {
@@ -109,7 +109,7 @@ describe("what an operator gives a topic that is short of replicas", () => {
       }).pipe(Effect.provideService(ControllerOrders, { order: () => Effect.succeed(NONE) }))
     )
 
-  it.effect("is wanted from then on, or what it lacks would come by itself", () =>
+  it.effect("becomes the desired count, or the missing replicas would be added automatically", () =>
     Effect.gen(function* () {
       expect(yield* given([2])).toBe(1)
       expect(yield* given([2, 1])).toBe(2)
@@ -122,7 +122,7 @@ describe("ListPartitionReassignments", () => {
   const list = (commands: ReadonlyArray<Command>, topics: Asked) =>
     onCluster({ commands }, () => Effect.flatMap(makeList, (handler) => ask(handler, 0, { topics })))
 
-  it.effect("nothing is under way on a node alone, whatever is asked for", () =>
+  it.effect("a standalone node has no reassignments in progress, whatever is requested", () =>
     Effect.gen(function* () {
       const asked: ReadonlyArray<Asked> = [
         null,
@@ -136,7 +136,7 @@ describe("ListPartitionReassignments", () => {
     })
   )
 
-  it.effect("what is under way is shown, and only where it was asked for", () =>
+  it.effect("lists reassignments in progress, only for the requested partitions", () =>
     Effect.gen(function* () {
       const shown = [
         {

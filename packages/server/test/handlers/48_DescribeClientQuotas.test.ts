@@ -75,7 +75,7 @@ describe("DescribeClientQuotas", () => {
     )
   })
 
-  it.effect("refuses filters that make no sense", () =>
+  it.effect("rejects filters that make no sense", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make

@@ -21,7 +21,7 @@ const { INVALID_REQUEST, NONE, REQUEST_TIMED_OUT } = ErrorCode
 const RATE = "producer_byte_rate"
 
 describe("AlterClientQuotas", () => {
-  it.effect("sets, changes and removes in every version; what is shown is what is kept", () =>
+  it.effect("sets, changes and removes in every version, and describes what is stored", () =>
     onCluster({}, ({ store }) =>
       Effect.gen(function* () {
         const alter = yield* make
@@ -98,7 +98,7 @@ describe("AlterClientQuotas", () => {
     )
   )
 
-  it.effect("refuses entities, keys and values that cannot be", () =>
+  it.effect("rejects invalid entities, keys and values", () =>
     onCluster({}, ({ store }) =>
       Effect.gen(function* () {
         const alter = yield* make
@@ -160,7 +160,7 @@ describe("AlterClientQuotas", () => {
     )
   )
 
-  it.effect("takes addresses of both kinds, fractions of doubles, and the last of a type named twice", () =>
+  it.effect("accepts IPv4 and IPv6 addresses, fractional values, and the last of a repeated type", () =>
     onCluster({}, () =>
       Effect.gen(function* () {
         const alter = yield* make
@@ -193,7 +193,7 @@ describe("AlterClientQuotas", () => {
     )
   )
 
-  it.effect("of an entity named twice the first entry applies, and its answer says so; others are not disturbed", () =>
+  it.effect("applies the first entry of a repeated entity and reports that, without affecting others", () =>
     onCluster({}, ({ store }) =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 1, {

@@ -18,7 +18,7 @@ const RFC = {
 }
 
 describe("the SCRAM credentials of users", () => {
-  it.effect("that nobody has given them are nobody's", () =>
+  it.effect("do not exist until they are set", () =>
     onCluster({}, () =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -36,7 +36,7 @@ describe("the SCRAM credentials of users", () => {
     )
   )
 
-  it.effect("are kept as keys that the password proves, shown without secrets, and removed", () =>
+  it.effect("are stored as keys derived from the password, shown without secrets, and removed", () =>
     onCluster({}, ({ store }) =>
       Effect.gen(function* () {
         const [show, alter] = [yield* make, yield* makeAlter]
@@ -60,7 +60,7 @@ describe("the SCRAM credentials of users", () => {
     )
   )
 
-  it.effect("are refused one by one, each for its reason", () =>
+  it.effect("are rejected one by one, each for its reason", () =>
     onCluster({}, () =>
       Effect.gen(function* () {
         const { results } = yield* ask(yield* makeAlter, 0, {

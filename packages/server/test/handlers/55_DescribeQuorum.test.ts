@@ -8,7 +8,7 @@ import { registration } from "../metadata/MetadataHarness.ts"
 import { ask, onCluster } from "./ClusterHarness.ts"
 
 describe("DescribeQuorum", () => {
-  it.effect("describes a node on its own as a quorum of one", () =>
+  it.effect("describes a standalone node as a quorum of one", () =>
     onCluster({}, ({ log }) =>
       Effect.gen(function* () {
         const handler = yield* Effect.provideService(make, MetadataLog, log.service)
@@ -29,7 +29,7 @@ describe("DescribeQuorum", () => {
 })
 
 describe("UnregisterBroker", () => {
-  it.effect("forgets a broker that is gone, and no other", () =>
+  it.effect("unregisters only a broker that is down", () =>
     onCluster({ commands: [registration(1), registration(2)] }, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* makeUnregister

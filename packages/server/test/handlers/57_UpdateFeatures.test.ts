@@ -36,7 +36,7 @@ describe("UpdateFeatures", () => {
     )
   )
 
-  it.effect("changes nothing when it is only to validate, or when one of the updates cannot be", () =>
+  it.effect("changes nothing with validateOnly, or if any update is invalid", () =>
     onCluster({}, () =>
       Effect.gen(function* () {
         const handler = yield* make()
@@ -51,7 +51,7 @@ describe("UpdateFeatures", () => {
     )
   )
 
-  it.effect("refuses what it does not have, with a reason", () =>
+  it.effect("rejects unsupported features, with a reason", () =>
     onCluster({}, () =>
       Effect.gen(function* () {
         const handler = yield* make()

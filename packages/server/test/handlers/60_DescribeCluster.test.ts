@@ -13,7 +13,7 @@ const FENCED = [
 ] as const
 
 describe("DescribeCluster", () => {
-  it.effect("tells id, controller and live brokers in every version", () =>
+  it.effect("returns the id, controller and live brokers in every version", () =>
     onCluster({ commands: FENCED }, () =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -42,7 +42,7 @@ describe("DescribeCluster", () => {
     )
   )
 
-  it.effect("refuses to name controllers, and unknown endpoint types", () =>
+  it.effect("rejects the controller endpoint type and unknown types", () =>
     onCluster({}, () =>
       Effect.gen(function* () {
         const handler = yield* make

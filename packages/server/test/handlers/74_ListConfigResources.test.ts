@@ -36,7 +36,7 @@ describe("ListConfigResources", () => {
     )
   )
 
-  it.effect("answers UNSUPPORTED_VERSION for a type that does not exist, and lists nothing", () =>
+  it.effect("returns UNSUPPORTED_VERSION for a type that does not exist, and lists nothing", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make

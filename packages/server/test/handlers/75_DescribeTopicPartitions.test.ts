@@ -42,7 +42,7 @@ describe("DescribeTopicPartitions", () => {
     )
   )
 
-  it.effect("pages through everything once, for every size of page", () =>
+  it.effect("pages through everything once, forevery size of page", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -65,7 +65,7 @@ describe("DescribeTopicPartitions", () => {
     )
   )
 
-  it.effect("answers unknown and illegal names, creates nothing", () =>
+  it.effect("returns errors for unknown and illegal names, and creates nothing", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -83,7 +83,7 @@ describe("DescribeTopicPartitions", () => {
     )
   )
 
-  it.effect("goes on behind a cursor's topic that is gone; one that was asked for is answered", () =>
+  it.effect("continues after a cursor's deleted topic, and reports it if it was requested", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make
@@ -101,7 +101,7 @@ describe("DescribeTopicPartitions", () => {
     )
   )
 
-  it.effect("refuses a cursor at a topic that is not among those asked for", () =>
+  it.effect("rejects a cursor at a topic that was not requested", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 0, {
@@ -126,7 +126,7 @@ describe("DescribeTopicPartitions", () => {
     )
   )
 
-  it.effect("refuses a cursor before the first partition", () =>
+  it.effect("rejects a cursor before the first partition", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const answer = yield* ask(yield* make, 0, {

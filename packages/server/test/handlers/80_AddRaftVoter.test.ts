@@ -6,7 +6,7 @@ import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { ask, onCluster } from "./ClusterHarness.ts"
 
-it.effect("AddRaftVoter and RemoveRaftVoter refuse what Apache Kafka refuses, with its codes", () =>
+it.effect("AddRaftVoter and RemoveRaftVoter reject what Apache Kafka rejects, with its codes", () =>
   onCluster({}, ({ log }) =>
     Effect.gen(function* () {
       const add = yield* Effect.provideService(makeAdd, MetadataLog, log.service)

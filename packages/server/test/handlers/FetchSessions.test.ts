@@ -26,7 +26,7 @@ const context = (opened: FetchContext | ErrorCode): FetchContext => {
 const names = (c: FetchContext) => c.targets.map((t) => `${t.topic}-${t.partition}`)
 
 describe("FetchSessions", () => {
-  it("opens a session on epoch 0 and goes on incrementally", () => {
+  it("opens a session on epoch 0 and continues incrementally", () => {
     const sessions = make()
     const first = context(sessions.open(0, 0, [asked("a", 0, 1)], [], false, 0))
     expect([first.sessionId, first.incremental, names(first)]).toEqual([101, false, ["a-0", "a-1"]])
@@ -36,7 +36,7 @@ describe("FetchSessions", () => {
     expect([second.sessionId, second.incremental, names(second)]).toEqual([101, true, ["a-1", "b-7"]])
   })
 
-  it("refuses unknown sessions, wrong epochs and a change between names and ids", () => {
+  it("rejects unknown sessions, wrong epochs and a change between names and ids", () => {
     const sessions = make()
     context(sessions.open(0, 0, [asked("a", 0)], [], false, 0))
     expect(sessions.open(999, 1, [], [], false, 0)).toBe(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
@@ -46,7 +46,7 @@ describe("FetchSessions", () => {
     expect(sessions.open(101, 1, [], [], false, 0)).toBe(ErrorCode.INVALID_FETCH_SESSION_EPOCH)
   })
 
-  it("ends a session on epoch -1, on a new one in its place, and when nothing is left to fetch", () => {
+  it("ends a session on epoch -1, when a new one replaces it, and when nothing is left to fetch", () => {
     const sessions = make()
     context(sessions.open(0, 0, [asked("a", 0)], [], false, 0))
     expect(context(sessions.open(101, -1, [asked("a", 0)], [], false, 0)).sessionId).toBe(0)
@@ -58,7 +58,7 @@ describe("FetchSessions", () => {
     expect([emptied.sessionId, emptied.incremental, sessions.size]).toEqual([0, false, 0])
   })
 
-  it("is bounded: a full cache answers without a session until one has been idle for long", () => {
+  it("is bounded: a full cache responds without a session until one has been idle for long", () => {
     const sessions = make(2)
     for (let i = 0; i < 2; i++) context(sessions.open(0, 0, [asked("a", i)], [], false, i))
     expect(context(sessions.open(0, 0, [asked("a", 2)], [], false, 999)).sessionId).toBe(0)
@@ -68,7 +68,7 @@ describe("FetchSessions", () => {
     expect(sessions.open(102, 1, [], [], false, 1500)).toBe(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
   })
 
-  it("gives every partition its turn at the head of the answer", () => {
+  it("rotates every partition to the front of the response", () => {
     const sessions = make()
     context(sessions.open(0, 0, [asked("a", 0, 1, 2)], [], false, 0))
     const second = context(sessions.open(101, 1, [], [], false, 0))
@@ -76,7 +76,7 @@ describe("FetchSessions", () => {
     expect(names(context(sessions.open(101, 2, [], [], false, 0)))).toEqual(["a-1", "a-2", "a-0"])
   })
 
-  it("ends a session that grows beyond the room of all, request by request", () => {
+  it("ends a session that grows beyond the total capacity, request by request", () => {
     const sessions = make(10, 5)
     context(sessions.open(0, 0, [asked("a", 0, 1)], [], false, 0))
     context(sessions.open(0, 0, [asked("b", 0)], [], false, 0))
@@ -88,7 +88,7 @@ describe("FetchSessions", () => {
     expect(names(context(sessions.open(102, 1, [], [], false, 0)))).toEqual(["b-0"])
   })
 
-  it("answers without a session where its partitions find no room, until idle ones give theirs", () => {
+  it("responds without a session if its partitions do not fit, until idle sessions free capacity", () => {
     const sessions = make(10, 3)
     context(sessions.open(0, 0, [asked("a", 0)], [], false, 0))
     context(sessions.open(0, 0, [asked("b", 0)], [], false, 500))

@@ -57,11 +57,11 @@ const lookFrom = (from: Partial<FetchTarget>, epochs = partition.store.epochs) =
   return lookAll({ ...looking, closest: undefined, refusals: undefined }, [target])[0]
 }
 
-it("a fetch from beyond its high watermark waits, and does not part from the log", () => {
+it("a fetch beyond its high watermark waits, and is not reported as diverging", () => {
   expect(lookFrom({})).toMatchObject({ errorCode: ErrorCode.NONE, diverging: undefined, read: undefined, counts: 0 })
 })
 
-it("who names an epoch that left nothing here, and has read nothing of it, reads on", () => {
+it("a consumer that names an epoch with no records here, and has read none of it, continues", () => {
   // Epoch 4 briefly had a leader, and epoch 5 started where epoch 3 ended.
   const epochs = LeaderEpochs.fromPairs([3, 0, 5, 80])
   expect(lookFrom({ lastFetchedEpoch: 4, fetchOffset: 80 }, epochs)).toMatchObject({
@@ -90,7 +90,7 @@ it.effect("the epoch before its own ends with the log", () =>
   }).pipe(Effect.provideService(Partitions, partitions))
 )
 
-it.effect("a time beyond its high watermark is not known yet, in the words of each version", () =>
+it.effect("a timestamp beyond its high watermark is not known yet, with each version's error", () =>
   Effect.gen(function* () {
     const { handle } = yield* ListOffsets.make
     const list = (apiVersion: number, timestamp: number) => {

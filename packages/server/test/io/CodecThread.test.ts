@@ -25,7 +25,7 @@ const submit = (thread: CodecThread, bytes: Uint8Array): Promise<CodecResult | C
   )
 
 describe("the codec thread", () => {
-  it("does every codec both ways, and answers in the order of the calls", async () => {
+  it("runs every codec both ways, and responds in call order", async () => {
     const order: Array<string> = []
     const codecs = [Codec.GZIP, Codec.SNAPPY, Codec.LZ4, Codec.ZSTD]
     const both = (codec: Codec) =>
@@ -40,7 +40,7 @@ describe("the codec thread", () => {
     expect(order).toEqual(["1", "2", "3", "4"])
   })
 
-  it("tells what is broken or too large as a value, and leaves the caller's bytes alone", async () => {
+  it("returns corrupt or oversized input as a value, and leaves the caller's bytes unchanged", async () => {
     const small = compress(Codec.ZSTD, text)
     const before = small.slice()
     const tooLarge = await Effect.runPromise(decompressAside(Codec.ZSTD, small, 1000))
@@ -51,7 +51,7 @@ describe("the codec thread", () => {
     expect(Buffer.compare(small, before)).toBe(0)
   })
 
-  it("fails what two threads died of, and starts another for the next", async () => {
+  it("fails a job that crashed two threads, and starts a new thread for the next job", async () => {
     const started: Array<Worker> = []
     const thread = new CodecThread(() => {
       // The first two threads crash on their first job, and all later ones are real.
@@ -71,7 +71,7 @@ describe("the codec thread", () => {
     await thread.close()
   })
 
-  it("tries once more in a fresh thread what one had no memory for", async () => {
+  it("retries a job in a fresh thread after running out of memory", async () => {
     let started = 0
     const thread = new CodecThread(() => {
       const answer =
@@ -86,7 +86,7 @@ describe("the codec thread", () => {
     await thread.close()
   })
 
-  it("works in the loop where there may be no thread", async () => {
+  it("runs on the event loop if threads are not allowed", async () => {
     const thread = new CodecThread(() => {
       throw new Error("Access to this API has been restricted")
     })

@@ -43,7 +43,7 @@ const edges = [
 ]
 
 describe.each(codecs.map((codec) => [nameOf(codec), codec] as const))("%s", (_name, codec) => {
-  it("gives back what went in", () => {
+  it("round-trips", () => {
     fc.assert(
       fc.property(anyBytes, (bytes) => {
         expect(Buffer.compare(decompress(codec, compress(codec, bytes), BYTES_MAX) as Uint8Array, bytes)).toBe(0)
@@ -52,7 +52,7 @@ describe.each(codecs.map((codec) => [nameOf(codec), codec] as const))("%s", (_na
     )
   })
 
-  it("gives it back at every edge, compressible or not", () => {
+  it("round-trips at every boundary size, compressible or not", () => {
     for (const length of edges) {
       for (const bytes of [
         new Uint8Array(length).fill(7),
@@ -66,7 +66,7 @@ describe.each(codecs.map((codec) => [nameOf(codec), codec] as const))("%s", (_na
     }
   })
 
-  it("gives out no byte more than allowed", () => {
+  it("outputs no more bytes than allowed", () => {
     for (const length of edges.filter((length) => length > 0)) {
       const compressed = compress(codec, new Uint8Array(length))
       expect(decompress(codec, compressed, length - 1)).toMatchObject({ kind: "tooLarge" })
@@ -107,7 +107,7 @@ describe.each(compressing.map((codec) => [nameOf(codec), codec] as const))("brok
   const bytes = bytesOf(9, 3000, 6, 5)
   const compressed = new Uint8Array(compress(codec, bytes))
 
-  it("cut off anywhere is a fault", () => {
+  it("is a fault if truncated anywhere", () => {
     for (let end = 0; end < compressed.length; end += 1 + (end >> 5)) {
       const output = decompress(codec, compressed.subarray(0, end), BYTES_MAX)
       // A framed snappy stream has no end mark, so truncating it between two chunks yields a valid, shorter stream.
@@ -148,7 +148,7 @@ describe("levels", () => {
 })
 
 describe("bombs", () => {
-  it("are refused without the memory for them", () => {
+  it("are rejected without allocating their memory", () => {
     const zeros = new Uint8Array(32 * 1024 * 1024)
     for (const codec of compressing) {
       const bomb = compress(codec, zeros)

@@ -43,7 +43,7 @@ const killed = (child: ChildProcess) =>
 const files = (held: string) => fs.readdirSync(path.join(held, "lock")).length
 
 it.live(
-  "whoever sees the files sees the holder; when it is killed the next one waits for nothing and clears up",
+  "the holder is visible through the files, and after it is killed the next process cleans up without waiting",
   () =>
     Effect.gen(function* () {
       const base = yield* directory
@@ -63,7 +63,7 @@ it.live(
 )
 
 it.live(
-  "of many who want it at once one gets it, also over what a dead one left",
+  "exactly one of many concurrent processes gets it, even over a dead holder's files",
   () =>
     Effect.gen(function* () {
       const held = yield* directory
@@ -104,7 +104,7 @@ const seenFromAfar = (held: string) => {
 }
 
 it.live(
-  "on a shared file system the holder's heart is heard from another machine",
+  "on a shared file system, another host sees the holder's heartbeat",
   () =>
     Effect.gen(function* () {
       const held = yield* directory
@@ -118,7 +118,7 @@ it.live(
 )
 
 it.effect(
-  "a heart that does not beat for ten seconds is dead, and the one of the same machine at once",
+  "a holder is dead after ten seconds without a heartbeat, or immediately on the same host",
   () =>
     Effect.gen(function* () {
       const held = yield* directory

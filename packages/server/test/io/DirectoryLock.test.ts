@@ -32,7 +32,7 @@ const holder = (held: string, lock = `lockDirectory(${JSON.stringify(held)})`) =
     (child) => Effect.sync(() => child.kill("SIGKILL"))
   )
 
-it.live("a second process is refused, told who holds it, and let in when the holder is killed", () =>
+it.live("a second process is rejected with the holder's identity, and admitted once the holder is killed", () =>
   Effect.gen(function* () {
     const held = yield* directory
     const child = yield* holder(held)
@@ -59,7 +59,7 @@ it.live("the same directory by another path is the same lock, another directory 
   })
 )
 
-it.live("the scope's end frees it, and a directory that does not exist is a failure of its own", () =>
+it.live("closing the scope releases it, and a missing directory is a distinct failure", () =>
   Effect.gen(function* () {
     const held = yield* directory
     for (let i = 0; i < 3; i++) yield* Effect.scoped(lockDirectory(held))
@@ -67,7 +67,7 @@ it.live("the scope's end frees it, and a directory that does not exist is a fail
   })
 )
 
-it.live("where the lock is a file, a dead process's file is taken over by one of those who want it", () =>
+it.live("if the lock is a file, exactly one contender takes over a dead process's file", () =>
   Effect.gen(function* () {
     const held = yield* directory
     const address = { kind: "file", name: path.join(held, "lock.sock") } as const

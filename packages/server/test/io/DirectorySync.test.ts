@@ -45,7 +45,7 @@ describe("the sync of a directory", () => {
   })
 
   it.each(["EINVAL", "ENOTSUP", "ENOSYS", "EBADF"])(
-    "that the file system has not (%s) keeps nobody from starting",
+    "that the file system does not support (%s) does not prevent startup",
     async (code) => {
       refuse(code)
       expect([now(), await later()]).toEqual(["synced", "synced"])

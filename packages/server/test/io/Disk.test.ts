@@ -32,7 +32,7 @@ describe.each([
   ["a disk in memory", Effect.sync(() => ({ disk: makeMemory(), root: "/root" }))],
   ["a faulty disk that does not fail", Effect.sync(() => ({ disk: new DiskFaulty(1).service, root: "/root" }))]
 ] as const)("%s", (_name, made) => {
-  it.live("lists nothing in a file and nothing in what is not there", () =>
+  it.live("lists nothing for a file or a missing path", () =>
     Effect.gen(function* () {
       const { disk, root } = yield* made
       disk.open(disk.join(root, "file"), "create").close()
@@ -41,7 +41,7 @@ describe.each([
     })
   )
 
-  it.live("keeps bytes at their place, zeroes where none were written, and ends where it ends", () =>
+  it.live("keeps bytes at their position, reads zeros in unwritten ranges, and stops at the end of the file", () =>
     Effect.gen(function* () {
       const { disk, root } = yield* made
       const file = disk.open(disk.join(root, "a"), "create")
@@ -98,7 +98,7 @@ describe.each([
     })
   )
 
-  it.live("has a clock that moves on and zlib's CRC-32", () =>
+  it.live("has an advancing clock and zlib's CRC-32", () =>
     Effect.gen(function* () {
       const { disk } = yield* made
       const before = disk.nowMicros()

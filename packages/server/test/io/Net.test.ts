@@ -40,7 +40,7 @@ class Reader {
 }
 
 describe.each(["onread", "data"] as const)("sockets that read by %s", (receive) => {
-  it("read into the given memory, pause and go on without losing a byte", () =>
+  it("read into the given memory, and pause and resume without losing a byte", () =>
     withPort(receive, async (listening) => {
       const readers: Array<Reader> = []
       listening.accept((socket) => readers.push(new Reader(socket)), expect.unreachable)
@@ -71,7 +71,7 @@ describe.each(["onread", "data"] as const)("sockets that read by %s", (receive) 
       expect(reader.memory.subarray(0, 999)).toEqual(sent)
     }))
 
-  it("tell once all that was written has been taken by the kernel", () =>
+  it("notify once the kernel has accepted all written bytes", () =>
     withPort(receive, async (listening) => {
       const readers: Array<Reader> = []
       listening.accept((socket) => readers.push(new Reader(socket)), expect.unreachable)

@@ -5,7 +5,7 @@ import { SLAB_BYTES, type Slab, Slabs } from "../../src/io/Slabs.ts"
 
 const MIB = 1024 * 1024
 
-it("gives the same hot bytes again while nobody holds them", () => {
+it("reuses the same hot memory while it is not held", () => {
   const slabs = new Slabs()
   const source = new Uint8Array(SLAB_BYTES)
   const first = slabs.stage(source, 0, 1000)
@@ -20,7 +20,7 @@ it("gives the same hot bytes again while nobody holds them", () => {
   slabs.close()
 })
 
-it("never changes bytes that somebody holds, and gets all of them back", () => {
+it("never changes held bytes, and reclaims all of them", () => {
   const slabs = new Slabs()
   const random = new Prng(3)
   const held: Array<{ slab: Slab; at: number; length: number; value: number }> = []
@@ -65,7 +65,7 @@ it("receives into the memory in which batches are checked in place", () => {
   slabs.close()
 })
 
-it("uses memory again after it was closed, so that many listeners need no more than one", () => {
+it("reuses memory after a close, so that many listeners need no more than one", () => {
   const buffers = new Set<Uint8Array>()
   for (let i = 0; i < 500; i++) {
     const slabs = new Slabs()
@@ -80,7 +80,7 @@ it("uses memory again after it was closed, so that many listeners need no more t
   expect(buffers.size).toBeLessThan(10)
 })
 
-it("refuses a release too many", () => {
+it("rejects a double release", () => {
   const slabs = new Slabs()
   const slab = slabs.take(10)
   slab.release()

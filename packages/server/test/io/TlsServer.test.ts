@@ -5,7 +5,7 @@ import { expect, it, vi } from "vitest"
 import { signedCertificates } from "../../../cli/src/commands/Cert.ts"
 import { makeTlsServer } from "../../src/io/TlsServer.ts"
 
-it("goes on with the former certificate while the new one cannot be used, and says so once", async () => {
+it("keeps the previous certificate while the new one is unusable, and logs that once", async () => {
   const made = await signedCertificates([{ file: "node", subject: "CN=node", names: [] }], 1)
   const good = { cert: made.get("node")!, key: made.get("node")! }
   const warnings: Array<string> = []
@@ -39,7 +39,7 @@ it("goes on with the former certificate while the new one cannot be used, and sa
   await looks(() => expect(server.settings()).not.toBe(good))
 })
 
-it("says why it has refused a certificate where one is required", async () => {
+it("logs why it rejected a certificate if one is required", async () => {
   const wanted = [{ file: "node", subject: "CN=node", names: ["127.0.0.1"] }]
   const [fresh, old] = [await signedCertificates(wanted, 1), await signedCertificates(wanted, -0.01)]
   const warnings: Array<string> = []

@@ -3,7 +3,7 @@ import { monotonicMicros, Turn } from "../../src/io/Turn.ts"
 
 const immediate = () => new Promise((resolve) => setImmediate(resolve))
 
-it("runs what was added after the callback, together, and what that adds in the same turn", async () => {
+it("runs queued work together after the callback, and follow-up work in the same tick", async () => {
   const turn = new Turn()
   const ran: Array<string> = []
   const item = (name: string, next?: string) => ({

@@ -53,7 +53,7 @@ const snapshotNames = (disk: Disk["Service"]) => disk.list(SNAPSHOTS)
 const settleAll = (node: MetadataNode) => node.store.settle({ endAddress: node.wal.segments().at(-1)!.endAddress })
 
 describe("a restart", () => {
-  it.live("brings back exactly the state of before, after a clean stop (R19)", () =>
+  it.live("restores exactly the previous state after a clean shutdown", () =>
     Effect.gen(function* () {
       const disk = DiskMemory.make()
       const first = yield* startNode(disk)
@@ -70,7 +70,7 @@ describe("a restart", () => {
     })
   )
 
-  it.live("after a crash at any moment brings back every answered change, and of the others a prefix", () =>
+  it.live("after a crash at any moment, restores every acknowledged change and a prefix of the others", () =>
     quietly(
       Effect.gen(function* () {
         const prefixes = HISTORY.map((_, n) => hex(replayAll(HISTORY.slice(0, n))))
@@ -138,7 +138,7 @@ describe("a restart", () => {
 })
 
 describe("snapshots", () => {
-  it.live("are saved when the settler needs them, not again while they cover the segment, and only two are kept", () =>
+  it.live("are saved when the flusher needs them, not again while they cover the segment, and only two are kept", () =>
     Effect.gen(function* () {
       const disk = DiskMemory.make()
       const node = yield* startNode(disk)
@@ -155,7 +155,7 @@ describe("snapshots", () => {
     })
   )
 
-  it.live("stand in for recycled segments of the WAL", () =>
+  it.live("replace recycled WAL segments", () =>
     Effect.gen(function* () {
       const disk = DiskMemory.make()
       const node = yield* startNode(disk)
@@ -171,7 +171,7 @@ describe("snapshots", () => {
     })
   )
 
-  it.live("are durable by name before the log lets go of what they hold", () =>
+  it.live("are durable by name before the log releases the entries that they cover", () =>
     quietly(
       Effect.gen(function* () {
         for (let seed = 1; seed <= 8; seed++) {
@@ -208,7 +208,7 @@ describe("snapshots", () => {
     )
   )
 
-  it.live("that are damaged and have no entry of the log after them are missed as well", () =>
+  it.live("that are damaged and have no later log entry are also detected as missing", () =>
     quietly(
       Effect.gen(function* () {
         const disk = DiskMemory.make()
@@ -224,7 +224,7 @@ describe("snapshots", () => {
     )
   )
 
-  it.live("that are damaged are passed over while the log still has what they held", () =>
+  it.live("that are damaged are skipped while the log still has their entries", () =>
     quietly(
       Effect.gen(function* () {
         const disk = DiskMemory.make()
@@ -260,7 +260,7 @@ describe("snapshots", () => {
     )
   )
 
-  it.live("of another cluster are refused", () =>
+  it.live("of another cluster are rejected", () =>
     Effect.gen(function* () {
       const disk = DiskMemory.make()
       const node = yield* startNode(disk)
@@ -272,7 +272,7 @@ describe("snapshots", () => {
     })
   )
 
-  it.live("that the disk refuses fail the settler's call and keep the older one", () =>
+  it.live("that the disk rejects fail the flusher's call and keep the older snapshot", () =>
     Effect.gen(function* () {
       const disk = new DiskFaulty(7)
       const node = yield* startNode(disk.service)
@@ -318,7 +318,7 @@ describe("the quorum of one", () => {
     })
   )
 
-  it.live("of another directory is not taken over: the id of the directory is part of who votes (rule 18)", () =>
+  it.live("of another directory is not adopted, because the directory id is part of a voter's identity (rule 18)", () =>
     Effect.gen(function* () {
       const disk = DiskMemory.make()
       const node = yield* startNode(disk)
@@ -330,7 +330,7 @@ describe("the quorum of one", () => {
     })
   )
 
-  it.live("that has lost its vote goes on in a later term, with what its snapshot holds", () =>
+  it.live("that has lost its vote continues in a later term, with what its snapshot holds", () =>
     quietly(
       Effect.gen(function* () {
         const disk = DiskMemory.make()

@@ -28,7 +28,7 @@ const whole = (term: number): SnapshotChunk => ({
 })
 
 describe("a leader's snapshot", () => {
-  it.live("that is too large is spoken of once, and a smaller one is taken", () => {
+  it.live("that is too large is logged once, and a smaller one is accepted", () => {
     const lines: Array<string> = []
     const logger = Logger.make(({ logLevel, message }) => void lines.push(`${logLevel}: ${message}`))
     return Effect.gen(function* () {
@@ -41,7 +41,7 @@ describe("a leader's snapshot", () => {
     }).pipe(Effect.provide(Logger.layer([logger])))
   })
 
-  it.live("of a new term gets room in a WAL that is full to its end", () =>
+  it.live("of a new term gets space in a completely full WAL", () =>
     Effect.gen(function* () {
       const node = yield* startNode(smallDisk(), { others: [LEADER], wal: { segmentsMax: 3 } })
       const entries = [{ index: 1, term: 1, kind: EntryKind.Command, payload: encodeCommand(creation("t", 1)) }]

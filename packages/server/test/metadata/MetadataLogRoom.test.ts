@@ -29,7 +29,7 @@ describe("a vote in a segment that is recycled (rule 31)", () => {
     })
   )
 
-  it.live("is repeated before it goes when no entry follows it", () =>
+  it.live("is repeated before recycling if no entry follows it", () =>
     quietly(
       Effect.gen(function* () {
         for (let seed = 1; seed <= 8; seed++) {
@@ -53,8 +53,8 @@ describe("a vote in a segment that is recycled (rule 31)", () => {
   )
 })
 
-describe("a WAL without room", () => {
-  it.live("holds proposals up, and writes them when segments were recycled, also if it is full to its end", () =>
+describe("a WAL without space", () => {
+  it.live("delays proposals and writes them once segments are recycled, even if it is completely full", () =>
     Effect.gen(function* () {
       const node = yield* startNode(smallDisk(), { wal: { segmentsMax: 3 } })
       yield* fillLog(node)
@@ -74,8 +74,8 @@ describe("a WAL without room", () => {
   )
 })
 
-describe("who was refused", () => {
-  it.live("is woken when what was before it is durable, and told when the log has failed", () =>
+describe("a rejected writer", () => {
+  it.live("is woken once earlier writes are durable, and notified if the log fails", () =>
     Effect.gen(function* () {
       const node = yield* startNode(smallDisk(), { wal: { segmentsMax: 3 } })
       yield* node.log.room

@@ -21,7 +21,7 @@ const byHand = <A, E>(
 const turns = (count: number) => Effect.repeat(Effect.yieldNow, { times: count })
 
 describe("proposals over the WAL", () => {
-  it.live("are applied when they are durable, and answered with their result", () =>
+  it.live("are applied once durable, and return their result", () =>
     Effect.gen(function* () {
       const node = yield* startNode(DiskMemory.make())
       expect(yield* node.store.propose(creation("t", 1, 3))).toEqual({ _tag: "Applied" })
@@ -38,7 +38,7 @@ describe("proposals over the WAL", () => {
     })
   )
 
-  it.live("128 concurrent creations share a few fsyncs (R6)", () =>
+  it.live("128 concurrent creations share a few fsyncs", () =>
     Effect.gen(function* () {
       const node = yield* startNode(DiskMemory.make())
       const before = node.blocks()
@@ -55,7 +55,7 @@ describe("proposals over the WAL", () => {
     })
   )
 
-  it.live("of the same name at the same time: one applies, the others are refused", () =>
+  it.live("of the same name at the same time: one applies, the others are rejected", () =>
     Effect.gen(function* () {
       const node = yield* startNode(DiskMemory.make())
       const results = yield* Effect.forEach([1, 2, 3], (n) => node.store.propose(creation("t", n)), {
@@ -66,7 +66,7 @@ describe("proposals over the WAL", () => {
     })
   )
 
-  it.live("that wait when the node stops are told, and a stop is no failure", () =>
+  it.live("that are waiting when the node stops are notified, and a stop is not a failure", () =>
     Effect.gen(function* () {
       const node = yield* startNode(DiskMemory.make())
       let failed: string | undefined
@@ -87,7 +87,7 @@ describe("proposals over the WAL", () => {
     })
   )
 
-  it.live("end with the failing log: who waits is told, and so is who comes later", () =>
+  it.live("fail when the log fails, whether they are waiting or come later", () =>
     Effect.gen(function* () {
       const node = yield* startNode(DiskMemory.make())
       node.log.failed(new WalFailed({ reason: "EIO" }))
@@ -100,7 +100,7 @@ describe("proposals over the WAL", () => {
 })
 
 describe("waiters", () => {
-  it.effect("time out after 2 s when the log never commits, and leave nothing behind (R5)", () =>
+  it.effect("time out after 2 s when the log never commits, and leave nothing behind", () =>
     byHand((store, log) =>
       Effect.gen(function* () {
         log.auto = false
@@ -121,7 +121,7 @@ describe("waiters", () => {
     )
   )
 
-  it.effect("that give up before the log had room are never proposed", () =>
+  it.effect("that give up before the log has space are never proposed", () =>
     byHand((store, log) =>
       Effect.gen(function* () {
         log.hasRoom = false
@@ -138,7 +138,7 @@ describe("waiters", () => {
     )
   )
 
-  it.effect("wake after the listeners, which are called in the order of the log (R3)", () =>
+  it.effect("wake after the listeners, which are called in the order of the log", () =>
     byHand((store) =>
       Effect.gen(function* () {
         const seen: Array<string> = []
@@ -159,7 +159,7 @@ describe("waiters", () => {
     )
   )
 
-  it.effect("for an offset wake when it is applied, whoever proposed it (R4)", () =>
+  it.effect("for an offset wake when it is applied, whichever node proposed it", () =>
     byHand((store, log) =>
       Effect.gen(function* () {
         const waiting = yield* Effect.forkChild(store.awaitOffset(1), { startImmediately: true })
@@ -172,7 +172,7 @@ describe("waiters", () => {
     )
   )
 
-  it.effect("are refused at once when the command does not fit an entry", () =>
+  it.effect("are rejected at once when the command does not fit an entry", () =>
     byHand((store) =>
       Effect.gen(function* () {
         const large = { ...creation("t", 1), configs: [["retention.ms", "1".repeat(1_100_000)]] as const }
@@ -184,7 +184,7 @@ describe("waiters", () => {
 })
 
 describe("the owner fiber", () => {
-  it.effect("goes on when a listener throws", () =>
+  it.effect("continues when a listener throws", () =>
     byHand((store) =>
       Effect.gen(function* () {
         const heard: Array<number> = []
@@ -207,7 +207,7 @@ describe("the owner fiber", () => {
         log.inject(encodeCommand(creation("after", 2)))
         const stopped = yield* Effect.forkChild(store.failure, { startImmediately: true })
         yield* TestClock.adjust("1 minute")
-        expect(yield* Fiber.join(stopped)).toContain("the command 99")
+        expect(yield* Fiber.join(stopped)).toContain("contains command 99")
         expect(store.image().offset).toBe(1)
         expect(store.image().topic("before")).toBeDefined()
         expect(Exit.isFailure(yield* Effect.exit(store.propose(creation("x", 3))))).toBe(true)
@@ -217,7 +217,7 @@ describe("the owner fiber", () => {
 })
 
 describe("the broker configuration", () => {
-  it.effect("is the static one under what the log says, for this broker and for all", () => {
+  it.effect("is the static config overridden by the log's per-broker and cluster-wide values", () => {
     const log = new LogByHand()
     const set = (resource: string, value: string) =>
       ({

@@ -21,8 +21,8 @@ const hardState: fc.Arbitrary<HardState> = fc.record({
   vote: fc.option(fc.record({ node: fc.nat(0xffff_ffff), directoryId: fc.string({ unit: "grapheme" }) }))
 })
 
-describe("frames of the metadata log", () => {
-  it("give entries back, wherever they lie", () => {
+describe("WAL records of the metadata log", () => {
+  it("round-trip entries at any position", () => {
     fc.assert(
       fc.property(entry, fc.nat(20), (one, at) => {
         const bytes = new Uint8Array(at + entryFrameBytes(one) + 3).fill(0xee)
@@ -34,7 +34,7 @@ describe("frames of the metadata log", () => {
     )
   })
 
-  it("give votes back, also the absence of one", () => {
+  it("round-trip votes, including the absence of a vote", () => {
     fc.assert(
       fc.property(hardState, fc.nat(20), (state, at) => {
         const encoded = encodeHardState(state)

@@ -59,7 +59,7 @@ const recover = (
 const pointsOf = ({ recovered }: RecoveredLog) => recovered.entries.map(({ index, term }) => `${index}@${term}`)
 
 describe("recovery", () => {
-  it.effect("of nothing is a cluster that begins", () =>
+  it.effect("of an empty WAL is a new cluster", () =>
     Effect.gen(function* () {
       const log = yield* recover([])
       expect(log.recovered).toEqual({
@@ -72,7 +72,7 @@ describe("recovery", () => {
     })
   )
 
-  it.effect("gives entries, the last vote, and where they lie", () =>
+  it.effect("returns the entries, the last vote and their positions", () =>
     Effect.gen(function* () {
       const log = yield* recover([vote(1), ...entries(1, 2, 1), vote(2), entry(3, 2)])
       expect(pointsOf(log)).toEqual(["1@1", "2@1", "3@2"])
@@ -84,7 +84,7 @@ describe("recovery", () => {
     })
   )
 
-  it.effect("a later frame replaces what lies at its index and beyond", () =>
+  it.effect("a later WAL record replaces the entries at its index and beyond", () =>
     Effect.gen(function* () {
       const log = yield* recover([vote(1), ...entries(1, 5, 1), vote(2), ...entries(3, 4, 2)])
       expect(pointsOf(log)).toEqual(["1@1", "2@1", "3@2", "4@2"])
@@ -93,7 +93,7 @@ describe("recovery", () => {
     })
   )
 
-  it.effect("what a snapshot covers is not given again, what lies behind it is", () =>
+  it.effect("returns only the entries after a snapshot", () =>
     Effect.gen(function* () {
       const log = yield* recover([vote(1), ...entries(1, 4, 1)], [[2, 1]])
       expect(pointsOf(log)).toEqual(["3@1", "4@1"])
@@ -107,7 +107,7 @@ describe("recovery", () => {
     })
   )
 
-  it.effect("a cut below the snapshot takes what an older frame holds behind it", () =>
+  it.effect("a truncation below the snapshot removes an older WAL record's entries after the snapshot", () =>
     Effect.gen(function* () {
       const log = yield* recover([vote(1), ...entries(1, 6, 1), vote(2), ...entries(3, 4, 2)], [[4, 2]])
       expect(pointsOf(log)).toEqual([])
@@ -117,14 +117,14 @@ describe("recovery", () => {
     })
   )
 
-  it.effect("begins behind a snapshot that jumped ahead of the entries", () =>
+  it.effect("starts after a snapshot that is ahead of the entries", () =>
     Effect.gen(function* () {
       const log = yield* recover([vote(1), ...entries(1, 3, 1), vote(4), ...entries(9, 10, 4)], [[8, 3]])
       expect(pointsOf(log)).toEqual(["9@4", "10@4"])
     })
   )
 
-  it.effect("misses nothing before entries that were replaced, whose first ones went with their segment", () =>
+  it.effect("finds no gap before replaced entries whose first ones were recycled with their segment", () =>
     Effect.gen(function* () {
       const frames = [vote(1), ...entries(5, 6, 1), vote(2), ...entries(3, 4, 2)]
       expect(pointsOf(yield* recover(frames, [[2, 1]]))).toEqual(["3@2", "4@2"])
@@ -133,14 +133,14 @@ describe("recovery", () => {
     })
   )
 
-  it.effect("refuses a gap, and says which entries are missing", () =>
+  it.effect("rejects a gap, and says which entries are missing", () =>
     Effect.gen(function* () {
       const refused = yield* Effect.flip(recover([vote(1), ...entries(6, 8, 1)], [[2, 1]]))
       expect(refused.message).toContain("entries 3 to 5 are neither in an intact snapshot")
     })
   )
 
-  it.effect("refuses entries of a term that no vote was kept of", () =>
+  it.effect("rejects entries of a term with no stored vote", () =>
     Effect.gen(function* () {
       const refused = yield* Effect.flip(recover([vote(2), ...entries(1, 2, 2), entry(3, 5)]))
       expect(refused.message).toContain("entries from term 5, but the last vote in the write-ahead log is from term 2")
@@ -149,7 +149,7 @@ describe("recovery", () => {
     })
   )
 
-  it.effect("of a node alone goes on behind the term of its last entry when the vote is gone", () =>
+  it.effect("of a standalone node continues after its last entry's term if the vote is lost", () =>
     Effect.gen(function* () {
       const log = yield* recover([vote(2)], [[7, 3]], true)
       expect(log.recovered.hardState).toEqual({ term: 3, vote: null })

@@ -148,7 +148,7 @@ describe("a start", () => {
     expect(raft.nextDeadline()).toBe(Number.POSITIVE_INFINITY)
   })
 
-  it("goes on when the WAL had no room for its first entry", () => {
+  it("continues if the WAL had no space for its first entry", () => {
     const { shell, wal, told } = makeShell()
     wal.room = 1
     shell.campaign()
@@ -163,7 +163,7 @@ describe("a start", () => {
 })
 
 describe("a proposal", () => {
-  it("is handed out when its frame is durable, not before, and with what else is", () => {
+  it("is delivered only once its WAL record is durable, together with other durable entries", () => {
     const { shell, wal, handed, told } = makeLeader()
     for (const ticket of [10, 11, 12]) expect(shell.propose(payload(ticket), ticket)).toBe("proposed")
     expect(wal.found.slice(2)).toEqual(["command 2@1", "command 3@1", "command 4@1"])
@@ -178,7 +178,7 @@ describe("a proposal", () => {
     expect(told).toEqual([])
   })
 
-  it("lets others have their turn between two slices that take long to apply", () => {
+  it("yields to the event loop between two slices that are slow to apply", () => {
     const { shell, wal, handed, time } = makeLeader((_, passing) => {
       passing.nowMs += 6
     })
@@ -194,7 +194,7 @@ describe("a proposal", () => {
     expect(handed.slice(2)).toEqual([["3 ticket 11"]])
   })
 
-  it("is refused while an earlier one waits for room, which is then written where it stopped", () => {
+  it("is rejected while an earlier one waits for space, which then resumes where it stopped", () => {
     const { shell, wal, handed, told } = makeLeader()
     wal.room = 1
     expect(shell.propose(payload(1), 1)).toBe("proposed")
@@ -211,7 +211,7 @@ describe("a proposal", () => {
     expect(handed.slice(1)).toEqual([["2 ticket 1", "3 ticket 2", "4 ticket 4"]])
   })
 
-  it("of the applier, made while it applies, is written by the loop that runs", () => {
+  it("made by the applier while it applies is written by the running loop", () => {
     let again = 0
     const { shell, wal, handed } = makeLeader((entries) => {
       if (entries[0]!.payload !== undefined && again++ === 0) {
@@ -227,7 +227,7 @@ describe("a proposal", () => {
     expect(handed.slice(1)).toEqual([["2 ticket 1"], ["3 ticket 9"]])
   })
 
-  it("is not handed out inside of the call that hands out others", () => {
+  it("is not delivered inside the call that delivers others", () => {
     let depth = 0
     const { shell, wal, handed } = makeLeader((entries) => {
       expect(depth++).toBe(0)
@@ -257,7 +257,7 @@ describe("a proposal", () => {
 })
 
 describe("the end", () => {
-  it("of the WAL: nothing that was under way is ever committed", () => {
+  it("of the WAL: pending entries are never committed", () => {
     const { shell, wal, raft, handed } = makeLeader()
     shell.propose(payload(1), 1)
     shell.end()
@@ -269,7 +269,7 @@ describe("the end", () => {
     expect(wal.found.at(-1)).toBe("command 2@1")
   })
 
-  it("by a defect in the loop: it is told, and nothing more is committed", () => {
+  it("by a defect in the loop: it is reported, and nothing more is committed", () => {
     const { shell, wal, handed, told } = makeLeader((entries) => {
       if (entries[0]!.index === 2) throw new Error("planted")
     })
@@ -285,7 +285,7 @@ describe("the end", () => {
 })
 
 describe("the vote (rule 31)", () => {
-  it("is repeated at the head, once a segment, and counts when it is durable", () => {
+  it("is repeated at the head once per segment, and counts once it is durable", () => {
     const { shell, wal } = makeLeader()
     wal.fillSegment()
     expect(shell.keepVote(SEGMENT_BYTES)).toBe("written")
@@ -299,7 +299,7 @@ describe("the vote (rule 31)", () => {
     expect(wal.found.slice(3)).toEqual(["vote 1"])
   })
 
-  it("is tried again when there was no room for it; nobody else waits for a copy", () => {
+  it("is retried if there was no space, and nothing else waits for the copy", () => {
     const { shell, wal, told } = makeLeader()
     wal.fillSegment()
     wal.room = 0
@@ -309,7 +309,7 @@ describe("the vote (rule 31)", () => {
     expect(shell.keepVote(SEGMENT_BYTES)).toBe("written")
   })
 
-  it("needs no copy where it lies above", () => {
+  it("needs no copy if it is in a later segment", () => {
     const { shell, wal } = makeLeader()
     expect(shell.keepVote(0)).toBe("durable")
     expect(shell.keepVote(wal.addressOf(0))).toBe("durable")
@@ -324,7 +324,7 @@ describe("the vote (rule 31)", () => {
 })
 
 describe("a snapshot", () => {
-  it("carries the term and the configuration of its last entry, and lets the log forget", () => {
+  it("carries the term and configuration of its last entry, and lets the log be compacted", () => {
     const { shell, wal, raft } = makeLeader()
     for (const ticket of [1, 2, 3]) shell.propose(payload(ticket), ticket)
     wal.sync()
@@ -369,7 +369,7 @@ describe("a leader's snapshot", () => {
     expect([raft.persistedIndex, shell.writesUnderWay]).toEqual([7, 0])
   })
 
-  it("waits for room for its term", () => {
+  it("waits for space for its term", () => {
     const { shell, wal, told } = makeShell()
     wal.room = 0
     shell.step(chunk)

@@ -41,7 +41,7 @@ const change = Effect.gen(function* () {
 })
 
 describe("a change that does not get into the metadata log", () => {
-  it.effect("is answered with NOT_CONTROLLER by every API when the log takes no more", () =>
+  it.effect("gets NOT_CONTROLLER from every API if the log accepts no more", () =>
     onCluster({ commands: [registration(1), creation("t", 1)] }, ({ log, store }) =>
       Effect.gen(function* () {
         log.service.failed(new WalFailed({ reason: "the disk is gone" }))

@@ -30,7 +30,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     expect(rig.handler.closedIds.length).toBe(rig.listener.stats.connectionsAccepted)
   })
 
-  it("sends answers in the order of the requests, whatever the order they are given in", async () => {
+  it("sends responses in request order, whatever order they complete in", async () => {
     const { handler, connect } = await start()
     const client = await connect()
     const random = new Prng(7)
@@ -117,7 +117,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     expect(client.answers.map((answer) => answer.crc)).toEqual(payloads.map(crcOf))
   })
 
-  it("reads no more than the allowed number of unanswered requests", async () => {
+  it("reads no more than the allowed number of in-flight requests", async () => {
     const { handler, listener, connect } = await start({ requestsInFlightMax: 4 })
     const client = await connect()
     const payload = new Uint8Array(300 * KIB)
@@ -153,7 +153,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     expect(correlationIds(slow)).toEqual(Array.from({ length: 100 }, (_, id) => id))
   })
 
-  it("bounds what a stuck peer's small answers take", async () => {
+  it("limits the memory for a stuck peer's small responses", async () => {
     const { listener, connect } = await start({ outputBytesMax: 6 * MIB, requestsInFlightMax: 1_000_000 })
     const slow = await connect()
     slow.socket.pause()
@@ -187,7 +187,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     await until("others are served", () => other.answers.length === 1)
   })
 
-  it("drops what was in the works when a peer goes away", async () => {
+  it("drops in-flight work when a peer disconnects", async () => {
     const { handler, listener, connect } = await start()
     const client = await connect()
     client.send(
@@ -218,7 +218,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     await until("it is logged", () => logged.some((line) => line.includes("scripted failure")))
   })
 
-  it("answers each request once", async () => {
+  it("responds to each request once", async () => {
     const { handler, connect } = await start()
     const client = await connect()
     client.send(requestFrame(1, Command.HOLD))

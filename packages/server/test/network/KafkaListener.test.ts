@@ -46,7 +46,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     expect(listener.receivedBytesInUse()).toBeLessThanOrEqual(250 * 16 * 1024)
   })
 
-  it("closes only the connection that sends rubbish", async () => {
+  it("closes only the connection that sends garbage", async () => {
     const { listener, connect, logged } = await start()
     const good = await connect()
     const valid = requestFrame(1, Command.ANSWER)
@@ -123,7 +123,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     expect(handler.seen.length).toBeGreaterThan(100)
   })
 
-  it("stops everybody at the node's limit of received bytes, and goes on fairly", async () => {
+  it("pauses all connections at the node's limit of received bytes, and resumes fairly", async () => {
     const { handler, listener, connect } = await start({ inFlightBytesMax: 8 * MIB })
     const clients = await Promise.all(Array.from({ length: 12 }, () => connect()))
     const payload = new Uint8Array(MIB)
@@ -176,7 +176,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("it is logged", () => logged.some((line) => line.includes("does not finish sending")))
   })
 
-  it("closes idle connections, and not those that wait for an answer", async () => {
+  it("closes idle connections, but not those that wait for a response", async () => {
     const { handler, connect, listener } = await start({ connectionsMaxIdleMs: 60 })
     const [idle, waiting] = [await connect(), await connect()]
     waiting.send(requestFrame(1, Command.HOLD))
@@ -189,7 +189,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("then it is idle too", () => waiting.isClosed)
   })
 
-  it("refuses connections beyond the limit", async () => {
+  it("rejects connections beyond the limit", async () => {
     const { listener, connect } = await start({
       connectionLimits: () => ({ connectionsMax: 2, connectionsPerIpMax: 100 })
     })
@@ -204,7 +204,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("it is served", () => fourth.answers.length === 1)
   })
 
-  it("keeps descriptors for files, says so once, and accepts again when there is room", async () => {
+  it("reserves descriptors for files, logs that once, and accepts again when there is capacity", async () => {
     const descriptors = shareDescriptors(100)!
     const { listener, connect, logged } = await start({
       connectionLimits: () => ({ connectionsMax: 100, connectionsPerIpMax: 100, descriptors })
@@ -223,7 +223,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("it is served", () => next.answers.length === 1)
   })
 
-  it("refuses connections of one address beyond their limit, which may change meanwhile", async () => {
+  it("rejects connections of one address beyond their limit, which may change meanwhile", async () => {
     let connectionsPerIpMax = 1
     const { listener, connect, logged } = await start({
       connectionLimits: () => ({ connectionsMax: 100, connectionsPerIpMax })
@@ -245,7 +245,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("it is served", () => fourth.answers.length === 1)
   })
 
-  it("keeps who is not admitted waiting, unserved, until it is told to close", async () => {
+  it("keeps an unadmitted connection waiting, unserved, until it is told to close it", async () => {
     const { handler, listener, connect, stop } = await start({
       connectionLimits: () => ({ connectionsMax: 2, connectionsPerIpMax: 100 })
     })
@@ -273,7 +273,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     closers[1]!()
   })
 
-  it("handles nothing of a muted connection until it is unmuted, and answers what was handed out", async () => {
+  it("handles no request of a muted connection until it is unmuted, and responds to those already dispatched", async () => {
     const { handler, connect } = await start()
     const [client, other] = [await connect(), await connect()]
     client.send(requestFrame(1, Command.HOLD))
@@ -326,7 +326,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     expect(listener.stats.connectionsPaused).toBe(0)
   })
 
-  it("lets answers in flight leave when it shuts down, then closes", async () => {
+  it("sends in-flight responses at shutdown, then closes", async () => {
     const { handler, listener, connect, stop } = await start()
     const [client, silent] = [await connect(), await connect()]
     client.send(requestFrame(1, Command.HOLD, { size: 300_000 }), requestFrame(2, Command.ANSWER))
@@ -342,7 +342,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     expect(listener.stats.connectionsOpen).toBe(0)
   })
 
-  it("does not wait for ever for answers when it shuts down", async () => {
+  it("does not wait forever for responses when it shuts down", async () => {
     const { handler, connect, stop } = await start({ drainMs: 20 })
     const client = await connect()
     client.send(requestFrame(1, Command.HOLD))
@@ -367,7 +367,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
   })
 })
 
-it("hands out the connections that came between binding and accepting", async () => {
+it("serves the connections that arrived between binding and accepting", async () => {
   const handler = new ScriptedHandler()
   await Effect.gen(function* () {
     const port = yield* KafkaPort
@@ -382,7 +382,7 @@ it("hands out the connections that came between binding and accepting", async ()
   expect(handler.seen.length).toBe(1)
 })
 
-it("fails to start on a port that is taken, and says by whom", async () => {
+it("fails to start on a port in use, and names the process that holds it", async () => {
   const taken = net.createServer()
   await new Promise<void>((resolve) => taken.listen(0, "127.0.0.1", resolve))
   const { port } = taken.address() as net.AddressInfo

@@ -47,7 +47,7 @@ it("skips the tag section exactly for the versions that have one", () => {
   }
 })
 
-it("looks at nothing behind the client id when the key or version is unknown", () => {
+it("reads nothing after the client id if the key or version is unknown", () => {
   const garbage = new Uint8Array([0xff, 0xff, 0xff, 0xff, 0xff, 0xff])
   for (const [apiKey, apiVersion] of [
     [18, 99],

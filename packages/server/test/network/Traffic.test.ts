@@ -30,7 +30,7 @@ describe("half-received frames that fill the memory", () => {
     expect([traffic.isPrivileged(first), traffic.isPrivileged(second), second.resumed]).toEqual([false, true, 1])
   })
 
-  it("go on with the next one when the sender that may go on is muted", () => {
+  it("continue with the next one if the chosen sender is muted", () => {
     const traffic = new Traffic(LIMITS, () => {})
     const [first, second] = [new Sender(), new Sender()]
     traffic.assembles(first, 80)

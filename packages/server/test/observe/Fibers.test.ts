@@ -15,7 +15,7 @@ const withFibers = <A, E>(test: (fibers: FiberRegistry) => Effect.Effect<A, E, S
 const states = (fibers: FiberRegistry) =>
   fibers.look({ limit: 10 }).fibers.map(({ name, parent, status, waitsFor }) => [name, parent, status, waitsFor])
 
-it.effect("shows who waits for what, in the fiber's own words where it has some", () =>
+it.effect("shows what each fiber waits for, using the fiber's own description if it has one", () =>
   withFibers((fibers) =>
     Effect.gen(function* () {
       const mailbox = yield* Queue.unbounded<number>()
@@ -54,7 +54,7 @@ it.effect("a fiber that is started by another one has it as its parent, and its 
   )
 )
 
-it.effect("counts restarts and keeps the last cause, also of who was given up and is gone", () =>
+it.effect("counts restarts and keeps the last cause, even for a fiber that was given up", () =>
   withFibers((fibers) =>
     Effect.gen(function* () {
       const dying = Effect.die(new Error("no more ink"))
@@ -70,7 +70,7 @@ it.effect("counts restarts and keeps the last cause, also of who was given up an
   )
 )
 
-it.effect("is bounded: a look has the most telling fibers, and the number of the others", () =>
+it.effect("is bounded: a snapshot has the most relevant fibers and a count of the others", () =>
   withFibers((fibers) =>
     Effect.gen(function* () {
       const scope = yield* Scope.make()
@@ -90,7 +90,7 @@ it.effect("is bounded: a look has the most telling fibers, and the number of the
   )
 )
 
-it.effect("who embeds a node and watches its fibers goes on seeing them", () =>
+it.effect("an application that embeds a node can still observe its fibers", () =>
   withFibers((fibers) =>
     Effect.gen(function* () {
       const diagnostics = FiberDiagnostics.makeUnsafe()

@@ -21,7 +21,7 @@ it("names what overlaps a time, in order, and forgets the oldest", () => {
   expect(pauses.between(1_999_000 * MS, 2_000_000 * MS)).toHaveLength(1)
 })
 
-it("a disk that answered while the loop stood still is not blamed for it", () => {
+it("a disk that responded while the event loop was stalled is not blamed for the stall", () => {
   const ring = new PauseRing()
   const pauses = new Pauses(ring)
   ring.add("event-loop", 103 * MS, 300 * MS)
@@ -35,7 +35,7 @@ it("a disk that answered while the loop stood still is not blamed for it", () =>
   ])
 })
 
-it("the loop is watched while there is something to do, and a loop that stood still is found out", async () => {
+it("the event loop is monitored while there is work, and a stall is detected", async () => {
   const watch = new LoopWatch()
   expect(watch.isRunning).toBe(false)
   watch.touch()

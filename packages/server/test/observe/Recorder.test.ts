@@ -58,7 +58,7 @@ describe("the flight recorder", () => {
     expect(ids(recorder.kept("failed", undefined, now))).toEqual([100, 150, 200, 250, 300, 350, 400, 450])
   })
 
-  it("does not take for slow what waited because its client wants to", () => {
+  it("does not count a wait that the client requested as slow", () => {
     const recorder = new Recorder()
     record(recorder, { id: 0, micros: 500_000, waited: 499_990, apiKey: 1 })
     for (let id = 1; id <= 8; id++) record(recorder, { id, micros: 100, apiKey: 1 })
@@ -75,7 +75,7 @@ describe("the flight recorder", () => {
     expect(sorted(recorder.kept("slow", undefined, now))).toEqual([2, 3, 4])
   })
 
-  it("joins a produce with its block and with the acknowledgements of the replicas", () => {
+  it("joins a produce with its block and with the acknowledgments of the replicas", () => {
     const recorder = new Recorder()
     const appended = now - 900
     recorder.landed(1_000, now - 950, now - 920)
@@ -100,7 +100,7 @@ describe("the flight recorder", () => {
     expect(recorder.kept("slow", undefined, now)[0]).toEqual(found)
   })
 
-  it("knows for how long a client did not take its answer", () => {
+  it("records how long a client left its response unread", () => {
     const recorder = new Recorder()
     record(recorder, { id: 1, micros: 10 })
     const untaken = recorder.untaken(3)!

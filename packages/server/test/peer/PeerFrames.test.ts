@@ -29,7 +29,7 @@ const carry = (sizes: ReadonlyArray<number>, readBytes: number): ReadonlyArray<A
 }
 
 describe("frames of a peer", () => {
-  it.each([37, 4_096, 65_537, 10_000_000])("come whole by reads of %i bytes", (readBytes) => {
+  it.each([37, 4_096, 65_537, 10_000_000])("arrive whole with reads of %i bytes", (readBytes) => {
     carry([0, 1, 4_080, 4_091, 9, 262_139, 262_140, 3, 3_000_000, 70, 1_000_000, 100_000], readBytes)
   })
 

@@ -7,7 +7,7 @@ import { PeerLink } from "../../src/peer/PeerLink.ts"
 
 const HOST = "127.0.0.1"
 
-it("a peer that is said to be there while an attempt fails is tried again at once", async () => {
+it("a peer that is reported as up during a failing attempt is retried immediately", async () => {
   const called = Deferred.makeUnsafe<void>()
   const server = createServer((socket) => {
     socket.destroy()

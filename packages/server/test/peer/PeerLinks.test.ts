@@ -190,7 +190,7 @@ describe("peers", () => {
     })
   })
 
-  it("tells of a broken connection, and comes back when the peer does", async () => {
+  it("reports a broken connection, and reconnects when the peer returns", async () => {
     const [one, two] = [await TestNode.start(1), await TestNode.start(2)]
     const { port } = two.peers
     one.reach([2, two])
@@ -211,7 +211,7 @@ describe("peers", () => {
     })
   })
 
-  it("takes nobody for gone who is connected to this node, wherever it looks for him", async () => {
+  it("does not report a peer as down while it is connected to this node, whatever its configured address", async () => {
     const [one, two, nowhere] = [await TestNode.start(1), await TestNode.start(2), await TestNode.start(3)]
     const { port } = nowhere.peers
     await nowhere.stop()
@@ -230,7 +230,7 @@ describe("peers", () => {
     ["other secrets", { secret: "a" }, { secret: "b" }, "The cluster secrets of node 1 and node 2 differ"],
     ["one secret", { secret: "a" }, {}, "Only node 1 has a cluster secret: give node 2 the same"],
     ["two clusters", { clusterId: "X" }, { clusterId: "Y" }, "Node 1 belongs to cluster X and node 2 to cluster Y"]
-  ])("refuses %s with a sentence on both sides", async (_, a, b, sentence) => {
+  ])("rejects %s with a message on both sides", async (_, a, b, sentence) => {
     const [one, two] = [await TestNode.start(1, a), await TestNode.start(2, b)]
     await withNodes([one, two], async () => {
       one.reach([2, two])
@@ -257,7 +257,7 @@ describe("peers", () => {
     })
   })
 
-  it("ends a connection that speaks something else, and serves the others", async () => {
+  it("closes a connection that uses another protocol, and serves the others", async () => {
     const [one, two] = [await TestNode.start(1), await TestNode.start(2)]
     await withNodes([one, two], async () => {
       const { connect } = await import("node:net")
@@ -272,7 +272,7 @@ describe("peers", () => {
     })
   })
 
-  it("keeps trying where nobody speaks", async () => {
+  it("keeps retrying an address that does not respond", async () => {
     const mute = createServer(() => {}).listen(0, "127.0.0.1")
     await new Promise((resolve) => mute.once("listening", resolve))
     const address = mute.address()
@@ -285,7 +285,7 @@ describe("peers", () => {
     mute.close()
   })
 
-  it("follows what it is told last, also when it is told while it lets a peer go", async () => {
+  it("follows the latest peer list, even if it arrives while a peer is being removed", async () => {
     const nodes = await Promise.all([1, 2, 3, 4].map((node) => TestNode.start(node)))
     const [one, two, three, four] = nodes as [TestNode, TestNode, TestNode, TestNode]
     await withNodes(nodes, async () => {
@@ -300,7 +300,7 @@ describe("peers", () => {
     })
   })
 
-  it("reaches a peer that starts late as soon as that one connects, whatever the pause", async () => {
+  it("reaches a peer that starts late as soon as that peer connects, whatever the backoff", async () => {
     const free = await TestNode.start(2)
     const { port } = free.peers
     await free.stop()

@@ -71,7 +71,7 @@ const PRODUCE = "producer_byte_rate"
 const FETCH = "consumer_byte_rate"
 
 describe("ClientQuotas", () => {
-  it.effect("without a quota nothing is active, and nobody is muted", () =>
+  it.effect("without a quota, nothing is active and no connection is muted", () =>
     onNode([], (quotas) =>
       Effect.sync(() => {
         const client = new Client("c")
@@ -93,7 +93,7 @@ describe("ClientQuotas", () => {
     )
   )
 
-  it.effect("each user has his own quota, whatever his clients call themselves", () =>
+  it.effect("each user has a separate quota, whatever the client ids", () =>
     onNode([quota(PRODUCE, 10, ["user", "alice"]), quota(PRODUCE, 1e6, ["user", null])], (quotas) =>
       Effect.sync(() => {
         const [alice, bob] = [userPrincipal("alice"), userPrincipal("bob")]
@@ -130,27 +130,25 @@ describe("ClientQuotas", () => {
     )
   )
 
-  it.effect(
-    "the connection is not read for as long as the answer tells, and a longer pause replaces a shorter one",
-    () =>
-      onNode([quota(PRODUCE, 1000, ["client-id", "c"])], (quotas) =>
-        Effect.gen(function* () {
-          const client = new Client("c")
-          const other = new Client("d")
-          expect(quotas.produced(client, 10_500)).toBe(500)
-          expect(quotas.produced(client, 500)).toBe(1000)
-          expect(quotas.produced(other, 1e9)).toBe(0)
-          expect([client.isMuted, other.isMuted, quotas.muted()]).toEqual([true, false, 1])
-          quotas.mute(client, 200)
-          yield* TestClock.adjust(999)
-          expect(client.isMuted).toBe(true)
-          yield* TestClock.adjust(1)
-          expect([client.isMuted, quotas.muted()]).toEqual([false, 0])
-        })
-      )
+  it.effect("the connection is muted for the response's throttle time, and a longer pause replaces a shorter one", () =>
+    onNode([quota(PRODUCE, 1000, ["client-id", "c"])], (quotas) =>
+      Effect.gen(function* () {
+        const client = new Client("c")
+        const other = new Client("d")
+        expect(quotas.produced(client, 10_500)).toBe(500)
+        expect(quotas.produced(client, 500)).toBe(1000)
+        expect(quotas.produced(other, 1e9)).toBe(0)
+        expect([client.isMuted, other.isMuted, quotas.muted()]).toEqual([true, false, 1])
+        quotas.mute(client, 200)
+        yield* TestClock.adjust(999)
+        expect(client.isMuted).toBe(true)
+        yield* TestClock.adjust(1)
+        expect([client.isMuted, quotas.muted()]).toEqual([false, 0])
+      })
+    )
   )
 
-  it.effect("a connection that goes leaves no deadline", () =>
+  it.effect("a closed connection leaves no deadline", () =>
     onNode([quota(PRODUCE, 1, ["client-id", null])], (quotas) =>
       Effect.gen(function* () {
         const { size } = yield* Deadlines
@@ -166,7 +164,7 @@ describe("ClientQuotas", () => {
     )
   )
 
-  it.effect("connections of one client count together; those of a default each alone", () =>
+  it.effect("one client's connections share a quota, and a default applies to each client separately", () =>
     onNode([quota(PRODUCE, 1000, ["client-id", "c"]), quota(PRODUCE, 1000, ["client-id", null])], (quotas) =>
       Effect.sync(() => {
         expect(quotas.produced(new Client("c"), 6000)).toBe(0)
@@ -180,7 +178,7 @@ describe("ClientQuotas", () => {
     )
   )
 
-  it.effect("the closest entity counts, and a change of it at once", () =>
+  it.effect("the most specific entity applies, and changes take effect immediately", () =>
     onNode([quota(PRODUCE, 10, ["client-id", "c"])], (quotas, store) =>
       Effect.gen(function* () {
         const client = new Client("c")
@@ -197,7 +195,7 @@ describe("ClientQuotas", () => {
     )
   )
 
-  it.effect("a fetch that would be too much is not given, and counts for nothing", () =>
+  it.effect("a fetch over the quota is not served and not counted", () =>
     onNode([quota(FETCH, 1000, ["user", null])], (quotas) =>
       Effect.gen(function* () {
         const client = new Client("c")
@@ -212,7 +210,7 @@ describe("ClientQuotas", () => {
     )
   )
 
-  it.effect("a batch larger than all that may be used at once is given to who owes nothing, and paid for", () =>
+  it.effect("a batch larger than the burst is served to a client without debt, and then charged", () =>
     onNode([quota(FETCH, 1000, ["user", null])], (quotas) =>
       Effect.gen(function* () {
         const client = new Client("c")
@@ -224,7 +222,7 @@ describe("ClientQuotas", () => {
     )
   )
 
-  it.effect("processor time: a share of the one processor, pauses of a window at most", () =>
+  it.effect("CPU time: a share of one core, with pauses of at most one window", () =>
     onNode([quota("request_percentage", 1, ["client-id", "c"])], (quotas) =>
       Effect.gen(function* () {
         const client = new Client("c")
@@ -245,7 +243,7 @@ describe("ClientQuotas", () => {
     )
   )
 
-  it.effect("mutations: strict versions are refused, older ones pause afterwards", () =>
+  it.effect("mutations: strict versions are rejected, older ones pause afterwards", () =>
     onNode([quota("controller_mutation_rate", 1, ["user", null])], (quotas) =>
       Effect.gen(function* () {
         const older = quotas.mutations(new Client("c"), false)
@@ -262,7 +260,7 @@ describe("ClientQuotas", () => {
     )
   )
 
-  it.effect("connections: those of an address that are too many wait until they are closed", () =>
+  it.effect("connections: an address's excess connections wait until they are closed", () =>
     onNode([quota("connection_creation_rate", 1, ["ip", "10.0.0.1"])], (quotas) =>
       Effect.gen(function* () {
         const closed: Array<number> = []

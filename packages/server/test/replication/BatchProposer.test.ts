@@ -29,7 +29,7 @@ const noting = (name: string, told: Array<string>) => ({
 })
 
 describe("BatchProposer", () => {
-  it("makes one proposal a flight, however many producers and partitions are in it", () =>
+  it("makes one proposal per group commit, however many producers and partitions are in it", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(1)
@@ -52,7 +52,7 @@ describe("BatchProposer", () => {
       })
     ))
 
-  it("puts what comes during a sync into the next flight", () =>
+  it("puts writes that arrive during a sync into the next group commit", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(1)
@@ -76,7 +76,7 @@ describe("BatchProposer", () => {
       })
     ))
 
-  it("informs the others when an owner throws, and goes on", () =>
+  it("informs the others when an owner throws, and continues", () =>
     run(
       Effect.gen(function* () {
         const { proposer, events } = yield* services
@@ -97,7 +97,7 @@ describe("BatchProposer", () => {
       })
     ))
 
-  it("keeps its own copy of what it cannot look at at once", () =>
+  it("copies what it cannot process immediately", () =>
     run(
       Effect.gen(function* () {
         const { proposer, events } = yield* services
@@ -120,7 +120,7 @@ describe("BatchProposer", () => {
       })
     ))
 
-  it("ignores frames without an offset, and streams that nobody owns any more", () =>
+  it("ignores WAL records without an offset, and logs that no longer have an owner", () =>
     run(
       Effect.gen(function* () {
         const { proposer, events } = yield* services
@@ -135,7 +135,7 @@ describe("BatchProposer", () => {
       })
     ))
 
-  it("tells everyone of a failure once, also when an owner throws, and completes `failure`", () =>
+  it("notifies every owner of a failure once, even if one throws, and completes `failure`", () =>
     run(
       Effect.gen(function* () {
         const { proposer, events } = yield* services
@@ -154,7 +154,7 @@ describe("BatchProposer", () => {
       })
     ))
 
-  it("stands between a failed sync and the producers: each hears of it once", () =>
+  it("reports a failed sync to each producer once", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(1)

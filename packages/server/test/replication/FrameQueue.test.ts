@@ -78,8 +78,8 @@ const withQueue = (
     ).pipe(Effect.provide(Logger.layer([])))
   )
 
-describe("frames that cannot be taken yet", () => {
-  it("wait while the log is in use, but for what somebody waits for; each partition keeps its order", () =>
+describe("append requests that cannot be processed yet", () => {
+  it("wait while the log is busy unless the leader is waiting for them, and stay ordered per partition", () =>
     withQueue(async ({ queue, log, taken, progress }) => {
       log.pressed = true
       queue.receive(frameOf(0, 0, false))
@@ -110,7 +110,7 @@ describe("frames that cannot be taken yet", () => {
       expect(seen).toEqual([1, 2])
     }))
 
-  it("cost a bounded number of bytes while the disk takes nothing, however much is sent", () =>
+  it("use bounded memory while the disk accepts nothing, however much is sent", () =>
     withQueue(async ({ queue, log, taken, progress }) => {
       log.waiting = true
       for (let i = 0; i < 1_000; i++) queue.receive(frameOf(i % 10, i, i % 2 === 0))

@@ -63,8 +63,8 @@ class Log implements HistoryReader {
   }
 }
 
-describe("what replicas that catch up are sent", () => {
-  it("leaves in one turn where a follower lacks a little of many logs, though not of thousands", () => {
+describe("catch-up data for replicas", () => {
+  it("is sent in one tick if a follower lacks a little of many logs, though not of thousands", () => {
     const node = new Node()
     let served = 0
     for (let log = new Log(node); served < 5_000 && node.reads.mayRead(log, 3); log = new Log(node), served++) {
@@ -74,27 +74,24 @@ describe("what replicas that catch up are sent", () => {
     expect(served).toBeLessThan(1_000)
   })
 
-  it.each([1, 2, 40])(
-    "is bounded for each peer, in a turn of the loop too, and all of %i logs get on",
-    async (count) => {
-      const node = new Node()
-      const logs = Array.from({ length: count }, () => new Log(node))
-      const sum = () => logs.reduce((bytes, log) => bytes + log.unconfirmed, 0)
-      for (const log of logs) log.readable(3)
-      await rounds(100)
-      expect(sum()).toBe(PEER_BYTES_MAX)
-      // Each peer has its own limit.
-      const other = new Log(node)
-      other.readable(2)
-      await rounds(2)
-      expect(other.unconfirmed).toBeGreaterThan(0)
-      for (let i = 0; i < 200; i++) {
-        for (const log of logs) log.unconfirmed = 0
-        node.wake()
-        await rounds(1)
-        expect(sum()).toBeLessThanOrEqual(4 * PIECE_BYTES)
-      }
-      expect(Math.min(...logs.map(({ pieces }) => pieces))).toBeGreaterThan(5)
+  it.each([1, 2, 40])("is bounded per peer and per tick, and all %i logs make progress", async (count) => {
+    const node = new Node()
+    const logs = Array.from({ length: count }, () => new Log(node))
+    const sum = () => logs.reduce((bytes, log) => bytes + log.unconfirmed, 0)
+    for (const log of logs) log.readable(3)
+    await rounds(100)
+    expect(sum()).toBe(PEER_BYTES_MAX)
+    // Each peer has its own limit.
+    const other = new Log(node)
+    other.readable(2)
+    await rounds(2)
+    expect(other.unconfirmed).toBeGreaterThan(0)
+    for (let i = 0; i < 200; i++) {
+      for (const log of logs) log.unconfirmed = 0
+      node.wake()
+      await rounds(1)
+      expect(sum()).toBeLessThanOrEqual(4 * PIECE_BYTES)
     }
-  )
+    expect(Math.min(...logs.map(({ pieces }) => pieces))).toBeGreaterThan(5)
+  })
 })

@@ -13,7 +13,7 @@ import { Answers, batchOf, readOffsets, run, startNode, turns, until } from "./P
 const { KAFKA_STORAGE_ERROR, OUT_OF_ORDER_SEQUENCE_NUMBER, UNKNOWN_TOPIC_OR_PARTITION } = ErrorCode
 
 describe("Partition", () => {
-  it("gives dense offsets in the order of the calls, whoever calls, and answers in that order", () =>
+  it("assigns consecutive offsets in call order, whoever the caller is, and responds in that order", () =>
     run(
       Effect.gen(function* () {
         const node = yield* startNode(new DiskFaulty(1))
@@ -37,7 +37,7 @@ describe("Partition", () => {
       })
     ))
 
-  it("what a new producer has sent behind a batch that was put off does not come first", () =>
+  it("a new producer's later batches do not overtake a deferred batch", () =>
     run(
       Effect.gen(function* () {
         const node = yield* startNode(new DiskFaulty(1))
@@ -64,7 +64,7 @@ describe("Partition", () => {
       })
     ))
 
-  it("answers nobody, and shows nothing, before the sync", () =>
+  it("acknowledges and exposes nothing before the sync", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(1)
@@ -85,7 +85,7 @@ describe("Partition", () => {
       })
     ))
 
-  it("tells a retry the log's time of its original, also when that lies in a cold file", () =>
+  it("returns the original's log append time to a retry, even from a cold file", () =>
     run(
       Effect.gen(function* () {
         const world = yield* startStorage(DiskMemory.make(), { warmBytes: 0 })
@@ -117,7 +117,7 @@ describe("Partition", () => {
       })
     ))
 
-  it("lets a duplicate wait for the original's sync, and answers with the original's offset", () =>
+  it("lets a duplicate wait for the original's sync, and responds with the original's offset", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(1)
@@ -141,7 +141,7 @@ describe("Partition", () => {
       })
     ))
 
-  it("waits for room when the ring is full, keeps the order, and takes everything when the disk is done", () =>
+  it("waits for space when the ring is full, keeps the order, and accepts everything once the disk is done", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(1)
@@ -162,7 +162,7 @@ describe("Partition", () => {
       })
     ))
 
-  it("fails what waits when it is closed, whether copied or not, once; and everything later", () =>
+  it("fails waiting appends once when it is closed, whether copied or not, and all later ones", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(1)

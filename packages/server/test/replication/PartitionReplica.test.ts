@@ -64,7 +64,7 @@ const sent = (replica: PartitionReplica, from: number, limit: number) =>
     ?.batches.map(({ baseOffset, endOffset }) => [baseOffset, endOffset])
 
 describe("a replica's log", () => {
-  it("has no gaps where the leader's was compacted, and may be cut inside of one", () =>
+  it("has no gaps where the leader's log was compacted, and may be truncated inside such a range", () =>
     run(
       Effect.scoped(
         Effect.gen(function* () {
@@ -103,7 +103,7 @@ describe("a replica's log", () => {
       )
     ))
 
-  it("gets the bytes that came, when they wait for room and the connection's memory is used again", () =>
+  it("gets the original bytes if they wait for space while the connection's memory is reused", () =>
     run(
       Effect.scoped(
         Effect.gen(function* () {
@@ -123,7 +123,7 @@ describe("a replica's log", () => {
       )
     ))
 
-  it("leaves only its promise of what waited for room when it left", () =>
+  it("writes only its promise, of the writes that were waiting for space when it was removed", () =>
     run(
       Effect.scoped(
         Effect.gen(function* () {
@@ -151,7 +151,7 @@ describe("a replica's log", () => {
       )
     ))
 
-  it("remembers after a crash what producers had done before the place where it began anew", () =>
+  it("remembers after a crash the producer state from before the offset where it was reset", () =>
     run(
       Effect.scoped(
         Effect.gen(function* () {
@@ -178,7 +178,7 @@ describe("a replica's log", () => {
       )
     ))
 
-  it("begins anew where the leader's log starts, also inside of a batch", () =>
+  it("resets to the leader's log start, even inside a batch", () =>
     run(
       Effect.scoped(
         Effect.gen(function* () {
@@ -242,7 +242,7 @@ describe("a replica's log", () => {
   it.each([
     ["has left", (replica: PartitionReplica) => replica.dropped(1)],
     ["leads no longer", (replica: PartitionReplica) => replica.leftEpoch()]
-  ])("gives back what is read for a follower when the replica %s", (_, end) =>
+  ])("releases the data read for a follower when the replica %s", (_, end) =>
     withColdFile(
       () => undefined,
       (replica, _told, leased) =>

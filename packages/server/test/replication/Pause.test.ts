@@ -92,7 +92,7 @@ const lead = (waitMsMax: number) =>
 
 const LONG_MS = 600_000
 
-it("a leader's appends wait for older writes without asking for them again and again", () =>
+it("a leader's appends wait for older writes without requesting them repeatedly", () =>
   run(
     Effect.gen(function* () {
       const { writes, asked, answers, send } = yield* lead(LONG_MS)
@@ -109,8 +109,8 @@ it("a leader's appends wait for older writes without asking for them again and a
     })
   ))
 
-describe("a leader that may take no records at the moment", () => {
-  it("takes them in their order when it has heard of the controller again", () =>
+describe("a leader that temporarily cannot accept records", () => {
+  it("accepts them in order once it is in contact with the controller again", () =>
     run(
       Effect.gen(function* () {
         const { world, answers, send } = yield* lead(LONG_MS)
@@ -132,7 +132,7 @@ describe("a leader that may take no records at the moment", () => {
       })
     ))
 
-  it("refuses all that wait when that lasts too long, and then everything at once until it is over", () =>
+  it("rejects all waiting appends after a timeout, and then new ones immediately until the pause ends", () =>
     run(
       Effect.gen(function* () {
         const { world, answers, send } = yield* lead(20)
@@ -153,7 +153,7 @@ describe("a leader that may take no records at the moment", () => {
       })
     ))
 
-  it("says nothing final about a producer that may have gone on at the next leader", () =>
+  it("returns no final error to a producer that may have continued on the next leader", () =>
     run(
       Effect.gen(function* () {
         const { world, answers, partition } = yield* lead(LONG_MS)
@@ -171,7 +171,7 @@ describe("a leader that may take no records at the moment", () => {
       })
     ))
 
-  it("refuses them as soon as another node leads", () =>
+  it("rejects them as soon as another node leads", () =>
     run(
       Effect.gen(function* () {
         const { world, answers, send, replica, assignment } = yield* lead(LONG_MS)
@@ -185,7 +185,7 @@ describe("a leader that may take no records at the moment", () => {
       })
     ))
 
-  it("refuses the broker's own at once: their author begins anew with what the log holds by then", () =>
+  it("rejects the broker's own appends immediately, so that their writer reloads from the log", () =>
     run(
       Effect.gen(function* () {
         const { world, answers, partition, send } = yield* lead(LONG_MS)
@@ -200,7 +200,7 @@ describe("a leader that may take no records at the moment", () => {
       })
     ))
 
-  it("lets them wait for the end of a hand-over, and takes them where that is given up", () =>
+  it("holds them during a leadership transfer, and accepts them if it is abandoned", () =>
     run(
       Effect.gen(function* () {
         const { world, answers, partition, send, replica, assignment } = yield* lead(LONG_MS)

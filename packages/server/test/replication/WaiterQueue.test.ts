@@ -34,7 +34,7 @@ describe("WaiterQueue", () => {
     expect(queue.size).toBe(0)
   })
 
-  it("lets a duplicate wait for its neighbour, and completes it with the neighbour", () => {
+  it("lets a duplicate wait for its neighbor, and completes it with the neighbor", () => {
     const told = new Told()
     const queue = new WaiterQueue()
     for (const end of [5, 9, 5]) queue.push(told.append(end))
@@ -61,7 +61,7 @@ describe("WaiterQueue", () => {
     ])
   })
 
-  it("fails those who wait now, and not who begins to wait because of that", () => {
+  it("fails the current waiters, but not those that start waiting as a result", () => {
     const told = new Told()
     const queue = new WaiterQueue()
     // A leader that has started its next epoch accepts the same records again immediately.
@@ -81,7 +81,7 @@ describe("WaiterQueue", () => {
     expect(told.calls.at(-1)).toEqual([8, ErrorCode.NONE])
   })
 
-  it("keeps its order while its ring grows and turns", () => {
+  it("keeps its order while its ring grows and wraps", () => {
     const random = new Prng(5)
     const told = new Told()
     const queue = new WaiterQueue()
@@ -96,7 +96,7 @@ describe("WaiterQueue", () => {
     expect(told.calls.map(([end]) => end)).toEqual(Array.from({ length: completed }, (_, i) => i + 1))
   })
 
-  it("takes what is pushed by somebody who is just being told", () => {
+  it("accepts a push from a waiter that is being notified", () => {
     const told = new Told()
     const queue = new WaiterQueue()
     const again = new Append(

@@ -37,7 +37,7 @@ const connected = async <A, E>(
 
 const metadata = (connection: Connection) => connection.request(MetadataApi, { topics: [] })
 
-it("logs in again on the same connection, as the same user only", async () => {
+it("re-authenticates on the same connection, as the same user only", async () => {
   await using broker = await startBroker({ users: USERS, config: { "connections.max.reauth.ms": 60_000 } })
   const again = await connected(broker.port, (connection) =>
     Effect.gen(function* () {
@@ -55,7 +55,7 @@ it("logs in again on the same connection, as the same user only", async () => {
   expect(other).toMatchObject({ value: { kind: "login", message: expect.stringContaining("as another user") } })
 })
 
-it("says for how long a login holds, and ends the connection after that", async () => {
+it("reports the session lifetime, and closes the connection after it", async () => {
   await using broker = await startBroker({ users: USERS, config: { "connections.max.reauth.ms": 1_000 } })
   const lifetimes = await connected(broker.port, (connection) =>
     Effect.gen(function* () {
@@ -71,7 +71,7 @@ it("says for how long a login holds, and ends the connection after that", async 
   expect(Exit.isSuccess(lifetimes) && lifetimes.value.sessionLifetimeMs).toBeGreaterThan(200)
 })
 
-it("speaks the oldest handshake, after which tokens come without a header", async () => {
+it("supports the oldest handshake, after which tokens come without a header", async () => {
   await using broker = await startBroker({ users: USERS })
   const socket = connectSocket(broker.port, "127.0.0.1")
   const frame = (body: Buffer) => {
@@ -92,7 +92,7 @@ it("speaks the oldest handshake, after which tokens come without a header", asyn
   socket.destroy()
 })
 
-it("takes signed tokens of those whose keys it knows, for as long as they are valid", async () => {
+it("accepts tokens signed with known keys, for as long as they are valid", async () => {
   const [known, stranger] = [await generateKeyPair("RS256"), await generateKeyPair("RS256")]
   const file = join(tmpdir(), `chronik-keys-${process.pid}.json`)
   writeFileSync(file, JSON.stringify({ keys: [{ ...(await exportJWK(known.publicKey)), kid: "a", alg: "RS256" }] }))
@@ -124,7 +124,7 @@ it("takes signed tokens of those whose keys it knows, for as long as they are va
   expect(await by(stranger.privateKey, "kafka", "1h")).toEqual(Exit.succeed(58))
 })
 
-it("takes a delegation token for its owner, and for nothing that tokens are made with", async () => {
+it("authenticates a delegation token as its owner, but not for token requests", async () => {
   await using broker = await startBroker({ users: USERS, config: { "delegation.token.secret.key": "key" } })
   const made = await connected(broker.port, (connection) =>
     Effect.andThen(logIn(connection, ALICE), connection.request(CreateDelegationTokenApi, { renewers: [] }))
@@ -145,7 +145,7 @@ it("takes a delegation token for its owner, and for nothing that tokens are made
   }
 })
 
-it("lets clients in while a thousand others connect and say nothing, or half of it", async () => {
+it("authenticates clients while a thousand other connections are idle or send partial requests", async () => {
   await using broker = await startBroker({ users: USERS })
   const silent = Array.from({ length: 1_000 }, (_, i) => {
     const socket = connectSocket(broker.port, "127.0.0.1", () => i % 2 === 0 || socket.write(Buffer.from([0, 0, 1])))
@@ -159,7 +159,7 @@ it("lets clients in while a thousand others connect and say nothing, or half of 
   for (const socket of silent) socket.destroy()
 })
 
-it("gives up those that never log in: the first when there are too many, and each after its time", async () => {
+it("closes unauthenticated connections: the oldest if there are too many, and each after its timeout", async () => {
   const setting = { name: "CLIENTS", host: "127.0.0.1", port: 0, protocol: "SASL_PLAINTEXT" } as const
   const handler = { handle: () => {}, closed: () => {} }
   const program = Effect.gen(function* () {
@@ -184,7 +184,7 @@ it("gives up those that never log in: the first when there are too many, and eac
   )
 })
 
-it("takes no large frame from somebody who has not logged in", async () => {
+it("accepts no large frame from an unauthenticated client", async () => {
   await using broker = await startBroker({ users: USERS })
   const socket = connectSocket(broker.port, "127.0.0.1")
   socket.write(Buffer.from([0, 8, 0, 1, 0, 18]))

@@ -51,7 +51,7 @@ it("challenges an unknown user like a known one, also after a restart", async ()
   expect(await challenges()).toEqual(await challenges())
 })
 
-it("rejects a SCRAM login whose user is removed between the challenge and the proof", async () => {
+it("rejects a SCRAM authentication whose user is removed between the challenge and the proof", async () => {
   await using broker = await startBroker({ users: { root: "secret" }, adminPort: 0 })
   const admin = connectAdmin({ address: broker.admin })
   await admin.setPassword({ user: "alice", password: "secret" })
@@ -102,7 +102,7 @@ it("accepts no stored delegation token of a node", async () => {
   expect([await hasCredential("User:a"), await hasCredential("Node:1")]).toEqual([true, false])
 })
 
-it("derives no key for a PLAIN login whose connection the broker closed while it waited", async () => {
+it("derives no key for a PLAIN authentication whose connection the broker closed while it waited", async () => {
   await using broker = await startBroker({ users: { alice: "secret" } })
   const [derived, release] = [[] as Array<string>, Deferred.makeUnsafe<void>()]
   const credential = await Effect.runPromise(ScramKeys.scramCredential(1, "x", ScramKeys.newSalt(), 4096))

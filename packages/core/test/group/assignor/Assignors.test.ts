@@ -114,7 +114,7 @@ for (const [name, assignor] of [
       )
     })
 
-    test("a static member that comes back under another id has what it had", () => {
+    test("a static member that returns under a new id keeps its assignment", () => {
       fc.assert(
         fc.property(shape, fc.nat(8), (of, index) => {
           const input = inputOf(of, new Map(), true)
@@ -147,7 +147,7 @@ for (const [name, assignor] of [
 }
 
 describe("uniform", () => {
-  test("with equal subscriptions nobody has two partitions more than anybody else", () => {
+  test("with equal subscriptions, partition counts differ by at most one", () => {
     fc.assert(
       fc.property(homogeneous, fc.nat(8), (of, drop) => {
         const first = uniformAssignor(inputOf(of))
@@ -160,7 +160,7 @@ describe("uniform", () => {
     )
   })
 
-  test("with different ones nobody has two more than a subscriber of something that it owns", () => {
+  test("with different subscriptions, no member has two more partitions than a subscriber of one of its topics", () => {
     fc.assert(
       fc.property(shape, shape, (before, after) => {
         const input = inputOf(after, uniformAssignor(inputOf(before)))
@@ -178,7 +178,7 @@ describe("uniform", () => {
     )
   })
 
-  test("nothing changes without a reason, and no more than balance asks for when a member joins or leaves", () => {
+  test("is sticky, and moves only what balance requires when a member joins or leaves", () => {
     fc.assert(
       fc.property(homogeneous, (of) => {
         const first = uniformAssignor(inputOf(of))
@@ -194,7 +194,7 @@ describe("uniform", () => {
     )
   })
 
-  test("a partition that two last targets hold goes to one of them", () => {
+  test("a partition in two members' previous targets goes to one of them", () => {
     const last = new Map([["topic-0", [0, 1]]])
     const input = inputOf(
       { topics: [2], members: [[true], [true]] },

@@ -56,7 +56,7 @@ const codeOf = (changes: Partial<ConsumerHeartbeatCommand>): ErrorCode => {
 const names = (count: number, length: number): ReadonlyArray<string> =>
   Array.from({ length: count }, (_, i) => String(i).padEnd(length, "x"))
 
-test("the names of a subscription: how many, how long, and how much together", () => {
+test("a subscription's topic names are limited in number, length and total size", () => {
   const fitting = Math.floor(SUBSCRIBED_CHARACTERS_MAX / TOPIC_NAME_LENGTH_MAX)
   expect(codeOf({ subscribedTopicNames: names(SUBSCRIBED_TOPICS_MAX, 5) })).toBe(ErrorCode.NONE)
   expect(codeOf({ subscribedTopicNames: names(SUBSCRIBED_TOPICS_MAX + 1, 5) })).toBe(ErrorCode.INVALID_REQUEST)
@@ -66,7 +66,7 @@ test("the names of a subscription: how many, how long, and how much together", (
   expect(codeOf({ subscribedTopicNames: names(fitting + 1, TOPIC_NAME_LENGTH_MAX) })).toBe(ErrorCode.INVALID_REQUEST)
 })
 
-test("ids and regular expressions have a length", () => {
+test("ids and regular expressions are limited in length", () => {
   const longest = "x".repeat(IDENTITY_LENGTH_MAX)
   for (const changes of [{ memberId: longest }, { instanceId: longest }, { rackId: longest }]) {
     expect(codeOf(changes)).toBe(ErrorCode.NONE)
@@ -78,7 +78,7 @@ test("ids and regular expressions have a length", () => {
   expect(codeOf({ subscribedTopicRegex: `${longest}x` })).toBe(ErrorCode.INVALID_REGULAR_EXPRESSION)
 })
 
-test("a coordinator holds so many groups", () => {
+test("a coordinator holds a limited number of groups", () => {
   const machine = makeMachine()
   const value = {
     offset: 1,
@@ -96,7 +96,7 @@ test("a coordinator holds so many groups", () => {
   expect(machine.groups.size).toBe(GROUPS_MAX)
 })
 
-test("whatever comes and goes, nothing is left", () => {
+test("no state is left after members come and go", () => {
   const machine = makeMachine()
   for (let i = 0; i < 1_000; i++) {
     const now = (i + 1) * 1_000

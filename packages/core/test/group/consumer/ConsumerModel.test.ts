@@ -125,7 +125,7 @@ const histories = (clients: () => ReadonlyArray<ModelClient>, numRuns: number): 
 
 const RUNS = Number(process.env.RUNS ?? 100)
 
-test("any history of consumers keeps the invariants, and everybody is stable when it ends", {
+test("any history of consumers keeps the invariants and ends with all members stable", {
   timeout: 120_000
 }, () => {
   histories(consumers, RUNS)
@@ -160,6 +160,6 @@ test("a subscription that is committed without its epoch bump still gets a new a
   model.expectSettled()
 })
 
-test("any history of a group that both protocols share does so too", { timeout: 120_000 }, () => {
+test("so does any history of a group that mixes both protocols", { timeout: 120_000 }, () => {
   histories(mixed, RUNS)
 })

@@ -33,7 +33,7 @@ const loaded = (records: ReadonlyArray<GroupRecord>): GroupMachine => {
 }
 
 describe("records of consumer groups", () => {
-  test("what Kafka wrote is read, and written again byte for byte", () => {
+  test("Kafka's records are decoded and re-encoded byte for byte", () => {
     expect(golden.length).toBe(35)
     for (const [key, value] of golden) {
       const record = decodeGroupRecord(bytes(key), value === "null" ? null : bytes(value))
@@ -46,7 +46,7 @@ describe("records of consumer groups", () => {
     }
   })
 
-  test("what Kafka meant is understood", () => {
+  test("Kafka's records decode to the expected values", () => {
     const records = decoded()
     expect(records.slice(0, 6).map(showRecord)).toEqual([
       "member gold848 member-a topics=gold-a,gold-b assignor=uniform",
@@ -60,7 +60,7 @@ describe("records of consumer groups", () => {
     expect(showRecord(classic!)).toMatch(/^member gold848 \S+ topics=gold-a classic=range$/)
   })
 
-  test("a machine that loads Kafka's log has Kafka's group", () => {
+  test("a state machine that loads Kafka's log has Kafka's group", () => {
     const upTo = golden.findIndex(([key, value]) => key.startsWith("0008") && value.startsWith("0000fffffffe"))
     const group = loaded(decoded(upTo)).consumerGroup("gold848")!
     expect([group.epoch, group.targetEpoch, group.members.size, group.classicMembers]).toEqual([4, 3, 3, 1])
@@ -72,7 +72,7 @@ describe("records of consumer groups", () => {
     expect(after.classicGroup("gold848")).toMatchObject({ state: "Empty", generation: 6 })
   })
 
-  test("a record of a broker that wrote no epochs counts as given at the member's", () => {
+  test("a record without assignment epochs defaults to the member epoch", () => {
     const [key, value] = golden.find(([key]) => key.startsWith("0008"))!
     const record = decodeGroupRecord(bytes(key), bytes(value))!
     if (record._tag !== "ConsumerGroupCurrentMemberAssignment") throw new Error("key type 8 is a current assignment")

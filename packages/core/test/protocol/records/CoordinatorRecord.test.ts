@@ -23,7 +23,7 @@ test("a key has its type in front", () => {
   expect(decodeKey(OffsetCommitKey, key)).toEqual({ group: "g", topic: "t", partition: 3 })
 })
 
-test("a value has its version in front, and an unknown version is refused", () => {
+test("a value has its version in front, and an unknown version is rejected", () => {
   const value = encodeVersioned(OffsetCommitValue, 3, { offset: 9, leaderEpoch: 2, metadata: "m", commitTimestamp: 5 })
   expect(hex(value)).toBe("0003" + "0000000000000009" + "00000002" + "00016d" + "0000000000000005")
   expect(decodeVersioned(OffsetCommitValue, value)).toMatchObject({ offset: 9, leaderEpoch: 2, expireTimestamp: -1 })
@@ -31,7 +31,7 @@ test("a value has its version in front, and an unknown version is refused", () =
   expect(() => decodeVersioned(OffsetCommitValue, value)).toThrow(ProtocolError)
 })
 
-test("what one call gives out is not touched by the next", () => {
+test("one call's result is not changed by the next call", () => {
   const first = encodeVersioned(OffsetCommitValue, 3, { metadata: "first" })
   const copy = hex(first)
   encodeVersioned(OffsetCommitValue, 3, { metadata: "other" })
@@ -39,7 +39,7 @@ test("what one call gives out is not touched by the next", () => {
   expect(first.buffer.byteLength).toBe(first.length)
 })
 
-test("consumer protocol data of a newer version is read as our newest, with what follows left alone", () => {
+test("consumer protocol data of a newer version is read as our newest, ignoring trailing bytes", () => {
   const bytes = encodeVersioned(ConsumerProtocolSubscription, 3, { topics: ["a"], generationId: 4, rackId: "r" })
   bytes[1] = 8
   const newer = Uint8Array.from([...bytes, 1, 2, 3])

@@ -68,7 +68,7 @@ const members = records
   .filter(({ topic, type }) => topic === "__consumer_offsets" && type === 2)
   .flatMap(({ valueBytes }) => decodeVersioned(GroupMetadataValue, valueBytes).members)
 
-test("what the clients of those groups said to each other", () => {
+test("the messages that those groups' clients exchanged", () => {
   expect(members.length).toBeGreaterThan(0)
   for (const { subscription, assignment } of members) {
     const said = decodeVersioned(ConsumerProtocolSubscription, subscription)

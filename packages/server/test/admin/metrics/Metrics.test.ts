@@ -53,7 +53,7 @@ const traffic = async () => {
   return admin
 }
 
-it("counts what went in and out, what failed, and how far a group is behind", async () => {
+it("counts traffic, failures and consumer lag", async () => {
   const admin = await traffic()
   expect(await samples("chronik_topic_in_records_total")).toContainEqual({ value: "3", labels: { topic: "orders" } })
   expect(await samples("chronik_group_lag_records")).toEqual([
@@ -77,7 +77,7 @@ it("counts what went in and out, what failed, and how far a group is behind", as
   expect(await total()).toBeGreaterThanOrEqual(before)
 })
 
-it("names a limited number of topics, the busiest first, and goes on with those", async () => {
+it("reports a limited number of topics, the busiest first, and keeps that selection", async () => {
   const admin = kafka.admin()
   await admin.connect()
   const topics = Array.from({ length: 2 * TOPICS_MAX }, (_, i) => ({ topic: `t${i}`, numPartitions: 1 }))

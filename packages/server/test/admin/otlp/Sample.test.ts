@@ -9,7 +9,7 @@ import { BrokerProcess, freePort, temporaryDirectory } from "../../../../../test
 import { sampleOf } from "../../../src/admin/otlp/Sample.ts"
 import type { Recorded } from "../../../src/observe/Recorder.ts"
 
-it("draws its share, and of too many as many late ones as early ones", () => {
+it("samples its share, and over the limit keeps late and early requests equally", () => {
   let answered = () => {}
   let request = 0
   const listen = (listener: unknown) => {
@@ -28,7 +28,7 @@ it("draws its share, and of too many as many late ones as early ones", () => {
   expect(among(3_000).length).toBeCloseTo(300, -2)
 })
 
-it("--otlp-sample 1 sends every request, and 2 is no share", async () => {
+it("--otlp-sample 1 sends every request, and 2 is rejected", async () => {
   const REQUESTS = 400
   let spans = 0
   const port = await freePort()

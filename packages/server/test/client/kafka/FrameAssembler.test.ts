@@ -10,7 +10,7 @@ const frameOf = (body: Uint8Array): Uint8Array => {
 }
 
 describe("FrameAssembler", () => {
-  it("hands out the frames that went in, however the stream is cut", () => {
+  it("returns the original frames, however the stream is split", () => {
     fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 }),
@@ -35,7 +35,7 @@ describe("FrameAssembler", () => {
     )
   })
 
-  it.each([-1, 1_001, 0x7fff_ffff])("refuses a length of %d before it reserves memory", (length) => {
+  it.each([-1, 1_001, 0x7fff_ffff])("rejects a length of %d before it reserves memory", (length) => {
     const frames = new FrameAssembler(1_000, () => {})
     const bytes = new Uint8Array(4)
     new DataView(bytes.buffer).setInt32(0, length)

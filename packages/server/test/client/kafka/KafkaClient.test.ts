@@ -36,7 +36,7 @@ const produced = (errorCode: number, baseOffset: number) => ({
 })
 
 describe("KafkaClient", () => {
-  it("asks the leader again with fresh metadata when leadership has moved", async () => {
+  it("retries with fresh metadata when leadership has moved", async () => {
     let refusals = 2
     await using broker = await startFakeBroker(OFFERED, ({ apiKey, reply }) => {
       if (apiKey === MetadataApi.key) reply(topicOn(broker.port))
@@ -48,7 +48,7 @@ describe("KafkaClient", () => {
     expect(broker.connections()).toBe(1)
   })
 
-  it("gives up at once on an error that does not pass", async () => {
+  it("fails immediately on a non-retriable error", async () => {
     await using broker = await startFakeBroker(OFFERED, ({ apiKey, reply }) =>
       reply(apiKey === MetadataApi.key ? topicOn(broker.port) : listed(ErrorCode.INVALID_REQUEST, -1))
     )
@@ -57,7 +57,7 @@ describe("KafkaClient", () => {
     expect(error.message).toContain("INVALID_REQUEST (42)")
   })
 
-  it("speaks the newest version that both know, and says so when there is none", async () => {
+  it("uses the newest common version, and reports if there is none", async () => {
     const offered = [
       { api: MetadataApi, minVersion: 0, maxVersion: 4 },
       { api: ListOffsetsApi, minVersion: 90, maxVersion: 99 }
@@ -69,7 +69,7 @@ describe("KafkaClient", () => {
     expect(error.message).toContain("supports ListOffsets versions 90-99")
   })
 
-  it("numbers an idempotent batch once, also when it is sent again over a new connection", async () => {
+  it("assigns an idempotent batch's sequence once, even if it is resent over a new connection", async () => {
     const produces: Array<Asked> = []
     await using broker = await startFakeBroker(OFFERED, (asked) => {
       if (asked.apiKey === MetadataApi.key) asked.reply(topicOn(broker.port))
@@ -100,7 +100,7 @@ describe("KafkaClient", () => {
     expect(broker.connections()).toBe(2)
   })
 
-  it("refuses a batch whose CRC is wrong", async () => {
+  it("rejects a batch whose CRC is wrong", async () => {
     let stored = new Uint8Array(0)
     await using broker = await startFakeBroker(OFFERED, ({ apiKey, value, reply }) => {
       if (apiKey === MetadataApi.key) reply(topicOn(broker.port))
@@ -122,7 +122,7 @@ describe("KafkaClient", () => {
     expect(error.message).toBe("The batch at offset 0 has an invalid CRC.")
   })
 
-  it("closes a connection whose broker does not answer in time, and fails what waits on it", async () => {
+  it("closes a connection whose broker does not respond in time, and fails its pending requests", async () => {
     await using broker = await startFakeBroker(OFFERED, () => {})
     const error = await run(
       broker.port,
@@ -132,7 +132,7 @@ describe("KafkaClient", () => {
     expect(error).toMatchObject({ kind: "timeout" })
   })
 
-  it("goes on to the next address while one says nothing, and does not begin with that one again", async () => {
+  it("moves on to the next address if one does not respond, and does not try that address first again", async () => {
     await using broker = await startFakeBroker(OFFERED, ({ reply }) => reply({ brokers: [], topics: [] }))
     let toFrozen = 0
     const connect: Connect = (options, handlers) => {
@@ -146,7 +146,7 @@ describe("KafkaClient", () => {
     expect(toFrozen).toBe(1)
   })
 
-  it("pipelines requests and matches answers in order", async () => {
+  it("pipelines requests and matches responses in order", async () => {
     const held: Array<Asked> = []
     await using broker = await startFakeBroker(OFFERED, (asked) => {
       held.push(asked)
@@ -165,7 +165,7 @@ describe("KafkaClient", () => {
     expect(ids).toEqual([0, 1, 2])
   })
 
-  it("says in a sentence that nobody listens", async () => {
+  it("reports a refused connection with a message", async () => {
     const error = await run(1, (client) => Effect.flip(client.any))
     expect(error).toMatchObject({ kind: "connect", message: "Cannot connect to 127.0.0.1:1: connection refused." })
   })

@@ -68,7 +68,7 @@ const check = <Req extends object, Res extends object>(
 const asked = (...names: ReadonlyArray<string>) => names.map((name) => ({ name, topicId: ZERO }))
 
 describe("a guard", () => {
-  it("keeps an emptied list from asking for everything", () => {
+  it("keeps an emptied list from requesting everything", () => {
     const all = { topics: asked("a", "b", "c").map((topic) => ({ ...topic, errorCode: 0 })) }
     const metadata = check(MetadataApi, 0, { topics: asked("a"), allowAutoTopicCreation: true }, [], all)
     expect(metadata.answer.topics).toMatchObject([{ name: "a", errorCode: REFUSED }])
@@ -76,7 +76,7 @@ describe("a guard", () => {
     expect(check(DescribeTopicPartitionsApi, 0, page, [])).toMatchObject({ request: undefined })
   })
 
-  it("lets nobody create by asking what he may not create, and says the same as for what is there", () => {
+  it("does not auto-create for an unauthorized client, and responds as for an existing topic", () => {
     const rights = [may(Operation.DESCRIBE, "*")]
     const asking = { topics: asked("a", "new"), allowAutoTopicCreation: true }
     const { request, answer } = check(MetadataApi, 12, asking, rights)
@@ -88,13 +88,13 @@ describe("a guard", () => {
     expect(onlyAsking.request).toMatchObject({ topics: [{ name: "a" }, { name: "new" }] })
   })
 
-  it("goes on from a page's end also when that topic may not be seen", () => {
+  it("continues from a page's end even if that topic is hidden", () => {
     const page = { topics: [], cursor: { topicName: "b", partitionIndex: 0 }, responsePartitionLimit: 9 }
     const { request } = check(DescribeTopicPartitionsApi, 0, page, [may(Operation.READ, "a"), may(Operation.READ, "c")])
     expect(request).toMatchObject({ topics: [{ name: "c" }], cursor: null })
   })
 
-  it("tells who may describe a topic that it is gone, and others nothing", () => {
+  it("reports a missing topic only to clients that may describe it", () => {
     const request = {
       topics: [...asked("a", "gone", "secret"), { name: null, topicId: image.topic("b")!.topicId }],
       topicNames: []
@@ -108,14 +108,14 @@ describe("a guard", () => {
     ])
   })
 
-  it("leaves to the handler what is wrong for everybody", () => {
+  it("leaves requests that are invalid for every client to the handler", () => {
     const wrong = { topics: [{ name: "x", errorCode: INVALID_REQUEST }] }
     const twice = check(CreateTopicsApi, 7, { topics: asked("x", "x", "y") }, [], wrong)
     expect(twice.request).toMatchObject({ topics: [{ name: "x" }, { name: "x" }] })
     expect(twice.answer.topics).toMatchObject([...wrong.topics, { name: "y", errorCode: REFUSED }])
   })
 
-  it("puts the answers for several groups back in their order, without topics that are hidden", () => {
+  it("restores the order of responses for several groups, without hidden topics", () => {
     const groups = ["g", "h", "i"].map((groupId) => ({ groupId, topics: null }))
     const found = ["g", "i"].map((groupId) => ({ groupId, errorCode: 0, topics: asked("a", "b") }))
     const rights = [may(Operation.READ, "g", GROUP), may(Operation.READ, "i", GROUP), may(Operation.READ, "b")]

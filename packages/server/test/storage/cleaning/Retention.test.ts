@@ -53,7 +53,7 @@ describe("Retention", () => {
       })
     ))
 
-  it("by size, asks the owner for the high watermark and moves the start through it", () =>
+  it("by size, gets the high watermark from the owner and moves the log start through it", () =>
     run(
       Effect.gen(function* () {
         const world = yield* start(DiskMemory.make())

@@ -37,7 +37,7 @@ const replicated = Effect.fnUntraced(function* () {
   return { world, store, held, cleaner, keys, isRewriting }
 })
 
-it("keeps a tombstone as long as a replica lacks it, without looking at it again and again", () =>
+it("keeps a tombstone while a replica lacks it, without rechecking it repeatedly", () =>
   run(
     Effect.scoped(
       Effect.gen(function* () {

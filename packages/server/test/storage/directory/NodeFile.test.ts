@@ -33,7 +33,7 @@ it.effect("a directory whose damaged files are half moved aside opens only with 
   })
 )
 
-it.effect("an incarnation that was given out is never given out again after a crash", () =>
+it.effect("an incarnation is never reused after a crash", () =>
   Effect.gen(function* () {
     let disk = new DiskFaulty(1)
     for (let incarnation = 1; incarnation <= 20; incarnation++) {
@@ -44,7 +44,7 @@ it.effect("an incarnation that was given out is never given out again after a cr
   })
 )
 
-it.effect("a directory of another node, cluster or format, or with a broken file, is refused with a sentence", () =>
+it.effect("a directory of another node, cluster or format, or with a broken file, is rejected with a message", () =>
   Effect.gen(function* () {
     const disk = make()
     const refusal = (nodeId: number, clusterId?: string) =>

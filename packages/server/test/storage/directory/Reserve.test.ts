@@ -17,7 +17,7 @@ const diskWith = (free: () => number): Disk["Service"] => ({
   space: () => ({ totalBytes: 1000 * MIB, usableBytes: free() })
 })
 
-it("the reserve grows while there is room, and starts on a full disk live from it one after the other", () => {
+it("the reserve grows while there is space, and successive starts on a full disk draw on it", () => {
   let free = 100 * MIB
   const disk = diskWith(() => free)
   const grow = () => {

@@ -76,7 +76,7 @@ it("is absent before it was written", () => {
   expect(readCheckpoint(disk, "/nowhere")).toBeUndefined()
 })
 
-it("refuses a file in which any bit is another, or the end is missing", () => {
+it("rejects a file with any flipped bit or a missing end", () => {
   fc.assert(
     fc.property(content, fc.nat(), fc.nat(7), fc.boolean(), (value, place, bit, cut) => {
       const bytes = encode(value)
@@ -107,7 +107,7 @@ const PARTITION = {
 it.each([
   ["compaction was noted", 0x3250_4b43, [], { cleanedOffset: 0, deleteHorizonMillis: Number.POSITIVE_INFINITY }],
   ["replicas promised", 0x4350_4b43, [4, 77], { cleanedOffset: 4, deleteHorizonMillis: 77 }]
-])("reads one of before %s", (_, magic, known, expected) => {
+])("reads a checkpoint from before %s", (_, magic, known, expected) => {
   const numbers = [4096, 0, 1, 7, 1, 9, 5, 0, ...known, 4, 0, 0, 2, 3]
   const bytes = new Uint8Array(8 + 8 * numbers.length)
   const view = new DataView(bytes.buffer)

@@ -11,7 +11,7 @@ const names = [1, 2, 220, 223, 224, 230, 231, 232, 248, 249].flatMap((length) =>
   PARTITIONS.map((partition) => ({ topic: "n".repeat(length), partition }))
 )
 
-it("every topic name has directory names that file systems take, also when it is deleted", () => {
+it("every topic name has valid directory names, even when it is deleted", () => {
   for (const { topic, partition } of names) {
     const name = partitionDirectoryName(topic, partition, ID)
     expect(name.length).toBeLessThanOrEqual(255)
@@ -21,7 +21,7 @@ it("every topic name has directory names that file systems take, also when it is
   }
 })
 
-it("a name that has always fitted stays as it was: its directory may exist", () => {
+it("a name that has always fit stays unchanged, because its directory may exist", () => {
   for (const { topic, partition } of names) {
     const whole = `${topic}-${partition}.${ID}`
     if (whole.length <= 255) expect(partitionDirectoryName(topic, partition, ID)).toBe(whole)
@@ -30,7 +30,7 @@ it("a name that has always fitted stays as it was: its directory may exist", () 
   expect(deletedDirectoryName(`orders-3.${ID}`)).toBe(`orders-3.${ID}.deleted`)
 })
 
-it("names that are the same when they are cut, and partitions of one topic, do not meet", () => {
+it("names that are equal once shortened, and partitions of one topic, do not collide", () => {
   const common = "c".repeat(240)
   const others = ["a", "b"].map((end, i) => partitionDirectoryName(common + end, 0, `${ID.slice(1)}${i}`))
   const own = PARTITIONS.map((partition) => partitionDirectoryName(common, partition, ID))

@@ -24,7 +24,7 @@ const filled = Effect.gen(function* () {
   return { store, model, below, clock }
 })
 
-it.live("a span is what a read brings, whatever the offset and the limits", () =>
+it.live("a span matches a read, whatever the offset and the limits", () =>
   Effect.gen(function* () {
     const { store, model, below } = yield* filled
     let spans = 0
@@ -49,7 +49,7 @@ it.live("a span is what a read brings, whatever the offset and the limits", () =
   })
 )
 
-it.live("there is none of bytes that are not verified, nor for a while after a slow or a failed read", () =>
+it.live("there is no span for unverified bytes, or for a while after a slow or failed read", () =>
   Effect.gen(function* () {
     const { store, model, clock } = yield* filled
     const span = () => readSpan(store, 0, model.end, 500_000)?.span

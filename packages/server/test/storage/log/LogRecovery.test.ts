@@ -66,7 +66,7 @@ describe("recovery of partition logs", () => {
       })
     ))
 
-  it("of a replica that was dropped only the promise is left, and the place in the metadata where it ended", () =>
+  it("a dropped replica leaves only its promise and the metadata offset at which it ended", () =>
     run(
       Effect.gen(function* () {
         let disk = new DiskFaulty(5)
@@ -95,7 +95,7 @@ describe("recovery of partition logs", () => {
       })
     ))
 
-  it("a cut of settled files stays a cut after the WAL has forgotten it", () =>
+  it("a truncation of flushed files persists after the WAL has recycled its record", () =>
     run(
       Effect.gen(function* () {
         let disk = new DiskFaulty(4)
@@ -122,7 +122,7 @@ describe("recovery of partition logs", () => {
       })
     ))
 
-  it("copies carried forward are not taken for the end of a log whose rest went to files", () =>
+  it("relocated copies are not mistaken for the end of a log whose rest was flushed", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(8)
@@ -156,7 +156,7 @@ describe("recovery of partition logs", () => {
       })
     ))
 
-  it("records older than the oldest remembered leader epoch are not taken for damage", () =>
+  it("records older than the oldest remembered leader epoch are not mistaken for damage", () =>
     run(
       Effect.gen(function* () {
         const world = yield* start(DiskMemory.make())
@@ -174,7 +174,7 @@ describe("recovery of partition logs", () => {
       })
     ))
 
-  it("a damaged checkpoint stops the start with a sentence", () =>
+  it("a damaged checkpoint stops the start with a message", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(5)
@@ -187,7 +187,7 @@ describe("recovery of partition logs", () => {
       })
     ))
 
-  it("a replica that loses its last file keeps its log end, also when the WAL has forgotten the records", () =>
+  it("a replica that loses its last file keeps its log end, even if the WAL has forgotten the records", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(6)
@@ -344,41 +344,43 @@ describe("recovery of partition logs", () => {
     ))
 })
 
-it.each([0, 1])("a log whose files a start cannot read remembers its truncation (%i batches behind it)", (behind) =>
-  run(
-    Effect.gen(function* () {
-      let disk = new DiskFaulty(1)
-      let world = yield* start(disk.service, { hasPeers: true })
-      const crash = Effect.gen(function* () {
-        yield* world.wal.flushed
-        const left = disk.crash(1)
+it.each([0, 1])(
+  "a log whose files cannot be read at startup remembers its truncation (%i batches after it)",
+  (behind) =>
+    run(
+      Effect.gen(function* () {
+        let disk = new DiskFaulty(1)
+        let world = yield* start(disk.service, { hasPeers: true })
+        const crash = Effect.gen(function* () {
+          yield* world.wal.flushed
+          const left = disk.crash(1)
+          yield* world.close
+          disk = left
+          world = yield* start(disk.service, { hasPeers: true })
+        })
+        const large = (sequence: number) =>
+          makeBatch({ records: 1, bytes: 35_000, producer: { id: 7, epoch: 0, sequence } })
+        const store = openStream(world, 1)
+        world.settler.begin()
+        for (let i = 0; i < 5; i++) yield* appendWaiting(world, store, large(i))
+        yield* pushOut(world, 1)
+        expect(store.truncateTo(2) && store.beginEpoch(1)).toBe(true)
+        for (let i = 0; i < behind; i++) append(store, makeBatch({ records: 1, bytes: 40_000 }), 1)
+        yield* crash
+        disk.refuse = (operation, path) => (operation === "read" && path.endsWith(".log") ? "EIO" : undefined)
+        expect(openStream(world, 1).failure?.kind).toBe("broken")
+        disk.refuse = () => undefined
+        world.settler.begin()
+        yield* pushOut(world, 1)
+        yield* crash
+        const { logEndOffset, epochs, segments, producers } = openStream(world, 1)
+        expect([logEndOffset, epochs.toPairs(), segments.files[0]!.size]).toEqual([
+          2 + behind,
+          [0, 0, 1, 2],
+          2 * large(0).length
+        ])
+        expect(producers.check(large(2), 0, Date.now()).duplicate).toBeUndefined()
         yield* world.close
-        disk = left
-        world = yield* start(disk.service, { hasPeers: true })
       })
-      const large = (sequence: number) =>
-        makeBatch({ records: 1, bytes: 35_000, producer: { id: 7, epoch: 0, sequence } })
-      const store = openStream(world, 1)
-      world.settler.begin()
-      for (let i = 0; i < 5; i++) yield* appendWaiting(world, store, large(i))
-      yield* pushOut(world, 1)
-      expect(store.truncateTo(2) && store.beginEpoch(1)).toBe(true)
-      for (let i = 0; i < behind; i++) append(store, makeBatch({ records: 1, bytes: 40_000 }), 1)
-      yield* crash
-      disk.refuse = (operation, path) => (operation === "read" && path.endsWith(".log") ? "EIO" : undefined)
-      expect(openStream(world, 1).failure?.kind).toBe("broken")
-      disk.refuse = () => undefined
-      world.settler.begin()
-      yield* pushOut(world, 1)
-      yield* crash
-      const { logEndOffset, epochs, segments, producers } = openStream(world, 1)
-      expect([logEndOffset, epochs.toPairs(), segments.files[0]!.size]).toEqual([
-        2 + behind,
-        [0, 0, 1, 2],
-        2 * large(0).length
-      ])
-      expect(producers.check(large(2), 0, Date.now()).duplicate).toBeUndefined()
-      yield* world.close
-    })
-  )
+    )
 )

@@ -128,7 +128,7 @@ const leaveAndReturn = Effect.fnUntraced(function* (world: World, store: Partiti
   return next
 })
 
-describe("a cut that is still in the WAL", () => {
+describe("a truncation that is still in the WAL", () => {
   it.live("leaves no hole in files that were compacted since", () =>
     Effect.gen(function* () {
       const { world, store, crashed } = yield* begin(COMPACTED)
@@ -156,7 +156,7 @@ describe("a cut that is still in the WAL", () => {
     })
   )
 
-  it.live("takes nothing from large batches of a topic that is compacted later on", () =>
+  it.live("removes nothing from large batches of a topic that is compacted later", () =>
     Effect.gen(function* () {
       const settings = { ...COMPACTED, compacts: false }
       const { world, store, crashed } = yield* begin(settings)
@@ -207,7 +207,7 @@ describe("a replica that has left a node and come back", () => {
   )
 })
 
-describe("what deleted records have told of their producers", () => {
+describe("the producer state from deleted records", () => {
   it.live.each(["with", "without"])("outlives the WAL, %s files", (files) =>
     Effect.gen(function* () {
       const { world, store, crashed } = yield* begin()
@@ -234,7 +234,7 @@ describe("what deleted records have told of their producers", () => {
     })
   )
 
-  it.live("outlives a cut after which the log is read anew", () =>
+  it.live("outlives a truncation after which the log is reread", () =>
     Effect.gen(function* () {
       const { world, store } = yield* begin()
       yield* put(world, store, record("a", by(8, 0)))
@@ -246,7 +246,7 @@ describe("what deleted records have told of their producers", () => {
   )
 })
 
-it.live("a snapshot of producers is not on the disk before the cut that it follows", () =>
+it.live("a producer snapshot does not reach the disk before the truncation that it follows", () =>
   Effect.gen(function* () {
     const { world, store, crashed } = yield* begin()
     yield* put(world, store, record("a", by(7, 0)))

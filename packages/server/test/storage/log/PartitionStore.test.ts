@@ -79,7 +79,7 @@ describe("PartitionStore.read", () => {
       })
     ))
 
-  it("goes on from files into the WAL within one read", () =>
+  it("continues from files into the WAL within one read", () =>
     withWorld((world) =>
       Effect.gen(function* () {
         const { store, log } = yield* settled(world, 60, 3000)
@@ -163,7 +163,7 @@ describe("a flipped bit", () => {
       { warmBytes: 0 }
     ))
 
-  it("in an index is noticed: the index is made anew", () =>
+  it("in an index is detected, and the index is rebuilt", () =>
     run(
       Effect.gen(function* () {
         let disk = new DiskFaulty(1)
@@ -222,7 +222,7 @@ describe("PartitionStore by time", () => {
       })
     ))
 
-  it("answers from the log start on, also when timestamps fall", () =>
+  it("searches from the log start, even if timestamps decrease", () =>
     withWorld((world) =>
       Effect.gen(function* () {
         const store = openStream(world, 1)

@@ -204,7 +204,7 @@ const play = (seed: number, script: ReadonlyArray<Step>, options: WorldOptions) 
   })
 
 describe("PartitionStore against a list of batches", () => {
-  it("reads back exactly the batches, whatever is settled, cut, removed, stopped and crashed", async () => {
+  it("reads back exactly the batches, under any flushes, truncations, removals, stops and crashes", async () => {
     await fc.assert(
       fc.asyncProperty(fc.integer({ min: 0, max: 1e9 }), steps, worlds, (seed, script, options) =>
         Effect.runPromise(play(seed, script, options).pipe(Effect.provide(quiet)))

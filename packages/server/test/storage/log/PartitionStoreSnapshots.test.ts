@@ -40,7 +40,7 @@ const told = (state: ProducerState) =>
 /** The test node's clock and the timestamps of its appends are years apart. */
 const REMEMBERING = { ...SETTINGS, producerExpirationMs: Number.MAX_SAFE_INTEGER }
 
-describe("snapshots of producers", () => {
+describe("producer snapshots", () => {
   it("of data format 2 are read, and replaced by the next one", () =>
     run(
       Effect.gen(function* () {
@@ -83,7 +83,7 @@ describe("snapshots of producers", () => {
       })
     ))
 
-  it("are whole where the log went on while they were written", () =>
+  it("are consistent if the log grew while they were written", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(7)

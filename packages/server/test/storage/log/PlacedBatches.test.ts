@@ -63,7 +63,7 @@ describe("a large batch", () => {
       })
     ))
 
-  it("behind more small ones than it can take along has them settled, so that later ones are written once", () =>
+  it("after more small batches than it can write along with itself has them flushed, so that later ones are written once", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(1)
@@ -88,7 +88,7 @@ describe("a large batch", () => {
       })
     ))
 
-  it("is not read by who wants the one behind it", () =>
+  it("is not read by a reader that wants the next batch", () =>
     run(
       Effect.gen(function* () {
         const { disk, bytes } = counting(new DiskFaulty(1).service)
@@ -147,7 +147,7 @@ describe("a large batch", () => {
       })
     ))
 
-  it("goes through the log when its files refuse it", () =>
+  it("goes through the log when its files reject it", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(1)

@@ -130,7 +130,7 @@ const lives = Effect.fnUntraced(function* (seed: number) {
   }
 })
 
-it("nothing is lost where a cut that is older than the checkpoint is recycled between two crashes", () =>
+it("nothing is lost if a truncation older than the checkpoint is recycled between two crashes", () =>
   Effect.runPromise(
     Effect.gen(function* () {
       const model = new ModelLog()
@@ -159,7 +159,7 @@ it("nothing is lost where a cut that is older than the checkpoint is recycled be
     }).pipe(Effect.provide(Logger.layer([])))
   ))
 
-it("a batch that was cut is no duplicate after a crash, though a snapshot of producers knew it", () =>
+it("a truncated batch is not a duplicate after a crash, though a producer snapshot had it", () =>
   Effect.runPromise(
     Effect.gen(function* () {
       const disk = new DiskFaulty(1)
@@ -181,7 +181,7 @@ it("a batch that was cut is no duplicate after a crash, though a snapshot of pro
     })
   ))
 
-it("a start has room for its own frames where a crash has left a spare segment empty", () =>
+it("a start has space for its own WAL records if a crash has left a spare segment empty", () =>
   Effect.runPromise(
     Effect.gen(function* () {
       const { service } = new DiskFaulty(1)
@@ -193,6 +193,7 @@ it("a start has room for its own frames where a crash has left a spare segment e
     })
   ))
 
-it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("nothing durable is lost in the lives of seed %i", (seed) =>
-  Effect.runPromise(Effect.provide(lives(seed), Logger.layer([])))
+it.each(Array.from({ length: SEEDS }, (_, seed) => seed))(
+  "nothing durable is lost in the process runs of seed %i",
+  (seed) => Effect.runPromise(Effect.provide(lives(seed), Logger.layer([])))
 )

@@ -135,7 +135,7 @@ it("does not reopen a transaction from the older snapshot if its marker has been
     })
   ))
 
-it("saves no state that a read error has cut short", () =>
+it("saves no state that a read error has left incomplete", () =>
   run(
     Effect.gen(function* () {
       const { disk, world, newer, older } = yield* twoSnapshots

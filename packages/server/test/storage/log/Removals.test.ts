@@ -19,7 +19,7 @@ const inFiles = (world: World, fileDeleteDelayMs: number) =>
     return { store, paths: store.segments.files.map((file) => file.logPath) }
   })
 
-it.effect("files go file.delete.delay.ms after retention has let go of them", () =>
+it.effect("files are deleted file.delete.delay.ms after retention releases them", () =>
   Effect.gen(function* () {
     const disk = DiskMemory.make()
     const world = yield* start(disk)
@@ -34,7 +34,7 @@ it.effect("files go file.delete.delay.ms after retention has let go of them", ()
   })
 )
 
-it.effect("nothing waits where the disk is nearly full, nor when the settler finds no room", () =>
+it.effect("deletion is not delayed if the disk is nearly full or the flusher finds no space", () =>
   Effect.gen(function* () {
     const disk = DiskMemory.make()
     let usableBytes = 50
@@ -52,7 +52,7 @@ it.effect("nothing waits where the disk is nearly full, nor when the settler fin
   })
 )
 
-it.effect("a clean stop leaves nothing that the next start would not find", () =>
+it.effect("a clean shutdown leaves nothing that the next start would not find", () =>
   Effect.gen(function* () {
     const disk = DiskMemory.make()
     const world = yield* start(disk)
@@ -63,7 +63,7 @@ it.effect("a clean stop leaves nothing that the next start would not find", () =
   })
 )
 
-it.live("what a crash leaves of removed files goes at the next start", () =>
+it.live("the remains of removed files after a crash are deleted at the next start", () =>
   Effect.gen(function* () {
     const disk = new DiskFaulty(1)
     let world = yield* start(disk.service)

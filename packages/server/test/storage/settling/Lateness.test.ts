@@ -13,7 +13,7 @@ const until = (condition: () => boolean) =>
     while (!condition()) yield* Effect.yieldNow
   })
 
-it("copies nothing that is gone before there was time, and the rest when there is", () =>
+it("copies nothing that is deleted before its flush is due, and the rest when it is", () =>
   run(
     Effect.gen(function* () {
       const world = yield* start(new DiskFaulty(1).service)

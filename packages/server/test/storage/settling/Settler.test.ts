@@ -75,7 +75,7 @@ const watched = (disk: Disk["Service"]) => {
 }
 
 describe("Settler", () => {
-  it("and the log under it leave to the thread pool whatever waits for the disk", () =>
+  it("and its WAL do all blocking disk work in the thread pool", () =>
     run(
       Effect.gen(function* () {
         const { disk, waits } = watched(new DiskFaulty(1).service)
@@ -99,7 +99,7 @@ describe("Settler", () => {
       })
     ))
 
-  it("moves a busy partition into files, carries quiet ones forward, and every read stays the same", () =>
+  it("flushes a busy partition, relocates quiet ones, and every read stays the same", () =>
     run(
       Effect.gen(function* () {
         const disk = new DiskFaulty(1)
@@ -120,7 +120,7 @@ describe("Settler", () => {
       })
     ))
 
-  it("comes back after a clean stop and after a crash with the same logs", () =>
+  it("comes back after a clean shutdown and after a crash with the same logs", () =>
     run(
       Effect.gen(function* () {
         let disk = new DiskFaulty(2)

@@ -121,7 +121,7 @@ const died = (isDead: () => boolean) =>
     }
   })
 
-describe("a crash while settling", () => {
+describe("a crash while flushing", () => {
   it("after any operation of the disk loses nothing that was durable", async () => {
     const step = Number(process.env.EVERY ?? 3)
     let operation = 1
@@ -129,7 +129,7 @@ describe("a crash while settling", () => {
     expect(operation).toBeGreaterThan(150)
   }, 240_000)
 
-  it("a failed write or sync of a segment file leaves the log readable, and is made good later", () =>
+  it("a failed write or sync of a segment file leaves the log readable, and is repaired later", () =>
     run(
       Effect.gen(function* () {
         for (const [operation, code] of [

@@ -14,7 +14,7 @@ import {
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> => Effect.runPromise(effect)
 
 it.each(["ENAMETOOLONG", "EACCES", "EIO"])(
-  "a partition whose files refuse with %s stops nobody else and loses nothing",
+  "a partition whose files fail with %s blocks no other and loses nothing",
   (code) =>
     run(
       Effect.gen(function* () {
@@ -54,7 +54,7 @@ it.each(["ENAMETOOLONG", "EACCES", "EIO"])(
     )
 )
 
-it("a cut that the files of one partition refuse stops nobody else, and is not forgotten", () =>
+it("a truncation that fails on one partition's files blocks no other, and is not forgotten", () =>
   run(
     Effect.gen(function* () {
       const disk = new DiskFaulty(1)

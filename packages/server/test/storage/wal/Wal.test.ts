@@ -82,7 +82,7 @@ it.effect("a start finds metadata and votes without reading all records again", 
 )
 
 describe("group commit", () => {
-  it.effect("one block takes all that one turn of the event loop reserves", () =>
+  it.effect("one block holds everything reserved in one event-loop tick", () =>
     Effect.gen(function* () {
       const disk = manual()
       const node = yield* startManual(disk)
@@ -106,7 +106,7 @@ describe("group commit", () => {
     })
   )
 
-  it.effect("nobody is told of a flush before it is one, whatever those who are told write at once", () =>
+  it.effect("no writer is notified of a flush too early, whatever the notified writers write in response", () =>
     Effect.gen(function* () {
       const disk = manual()
       const node = yield* startManual(disk)
@@ -131,7 +131,7 @@ describe("group commit", () => {
     })
   )
 
-  it.effect("a flight completes only after all earlier ones", () =>
+  it.effect("a group commit completes only after all earlier ones", () =>
     Effect.gen(function* () {
       const disk = manual()
       const node = yield* startManual(disk)
@@ -172,7 +172,7 @@ describe("group commit", () => {
     })
   )
 
-  it.effect("without syncs it asks the disk for none, and still completes in order", () =>
+  it.effect("with syncs disabled, it issues none and still completes in order", () =>
     Effect.gen(function* () {
       for (const durability of ["ephemeral", "unsafe-no-fsync"] as const) {
         const disk = manual()
@@ -197,7 +197,7 @@ describe("group commit", () => {
 })
 
 describe("failure", () => {
-  it.effect("of the first flight fails the second, although its own sync says 0 (rule 34)", () =>
+  it.effect("of the first group commit fails the second, although its own sync succeeds (rule 34)", () =>
     Effect.gen(function* () {
       for (const order of [
         [0, 0],
@@ -220,7 +220,7 @@ describe("failure", () => {
     })
   )
 
-  it.effect("of a write is final, also when only the second half of it was refused", () =>
+  it.effect("of a write is final, even if only its second half failed", () =>
     Effect.gen(function* () {
       for (const code of ["EIO", "ESHORT", "ENOSPC"]) {
         const disk = new DiskFaulty(1)
@@ -238,7 +238,7 @@ describe("failure", () => {
     })
   )
 
-  it.effect("of a sync loses nothing that was notified, though the kernel calls the pages clean", () =>
+  it.effect("of a sync loses nothing that was reported durable, though the kernel marks the pages clean", () =>
     Effect.gen(function* () {
       const disk = new DiskFaulty(1)
       const node = yield* startNode(disk.service)
@@ -259,8 +259,8 @@ describe("failure", () => {
   )
 })
 
-describe("a frame that speaks of another file", () => {
-  it.effect("is durable when that is synced, too, and a sync that fails ends the log", () =>
+describe("a WAL record that refers to another file", () => {
+  it.effect("is durable once that file is synced too, and a failed sync stops the log", () =>
     Effect.gen(function* () {
       const node = yield* startNode(makeMemory())
       const { wal } = node
@@ -299,7 +299,7 @@ describe("a frame that speaks of another file", () => {
 })
 
 describe("room", () => {
-  it.effect("is refused beyond the pending bytes and given back by the next commit", () =>
+  it.effect("is denied beyond the pending byte limit, and freed by the next commit", () =>
     Effect.gen(function* () {
       const disk = manual()
       const node = yield* startManual(disk)
@@ -323,7 +323,7 @@ describe("room", () => {
     })
   )
 
-  it.effect("ends when the settler lags, and comes back with a release, lowest first", () =>
+  it.effect("runs out when the flusher lags, and returns with a release, lowest first", () =>
     Effect.gen(function* () {
       const disk = new DiskFaulty(1)
       const node = yield* startNode(disk.service, { segmentsMax: 5 })
@@ -359,7 +359,7 @@ describe("room", () => {
     })
   )
 
-  it.effect("grows with what the settler has done of a segment, and leaves the rest to what it carries", () =>
+  it.effect("grows with the flusher's progress in a segment, and reserves the rest for relocation", () =>
     Effect.gen(function* () {
       const node = yield* startNode(new DiskFaulty(1).service, { segmentsMax: 5 })
       let next = 1
@@ -391,7 +391,7 @@ describe("room", () => {
     })
   )
 
-  it.effect("ends on a full disk with full(), leaves some to metadata, and comes back by itself", () =>
+  it.effect("runs out on a full disk with full(), leaves some for metadata, and returns on its own", () =>
     Effect.gen(function* () {
       const disk = new DiskFaulty(1)
       disk.capacityBytes = 16384 + 100
@@ -419,7 +419,7 @@ describe("room", () => {
     })
   )
 
-  it.effect("takes a frame as large as a chunk but for its overhead, and no larger one", () =>
+  it.effect("accepts a WAL record as large as a chunk minus its overhead, and no larger one", () =>
     Effect.gen(function* () {
       const node = yield* startNode(makeMemory())
       expect(node.wal.frameBytesMax).toBe(8192 - 4096)
@@ -435,7 +435,7 @@ describe("room", () => {
 
 describe("the disk", () => {
   it.effect(
-    "is taken as the log grows: little by an empty one, a whole segment and a spare before they are needed",
+    "is allocated as the log grows: little for an empty log, and a whole segment and a spare before they are needed",
     () =>
       Effect.gen(function* () {
         const MIB = 1 << 20
@@ -497,7 +497,7 @@ describe("reading", () => {
     })
   )
 
-  it.effect("under a lease stays unchanged while the ring goes round, for a bounded number of chunks", () =>
+  it.effect("under a lease stays unchanged while the ring wraps, for a bounded number of chunks", () =>
     Effect.gen(function* () {
       const node = yield* startNode(makeMemory(), { segmentsMax: 100 })
       const held: Array<{ view: Uint8Array; copy: Uint8Array; release: () => void }> = []
@@ -526,7 +526,7 @@ describe("reading", () => {
 })
 
 describe("the next start", () => {
-  it.effect("finds every frame and knows a clean stop from a crash", () =>
+  it.effect("finds every WAL record and distinguishes a clean shutdown from a crash", () =>
     Effect.gen(function* () {
       const disk = new DiskFaulty(1)
       const first = yield* startNode(disk.service)
@@ -551,7 +551,7 @@ describe("the next start", () => {
     })
   )
 
-  it.effect("refuses a log with a flipped bit in what was acknowledged, by name", () =>
+  it.effect("rejects a log with a flipped bit in what was acknowledged, by name", () =>
     Effect.gen(function* () {
       const disk = new DiskFaulty(1)
       const node = yield* startNode(disk.service)

@@ -75,31 +75,33 @@ const releasableBefore = (node: WalNode, sequence: number, startOf: Map<number, 
 const survivorOf = (disk: DiskFaulty, seed: number, kernelDies: boolean) =>
   kernelDies ? disk.crash(seed) : disk.kill(seed)
 
-it.effect("every notified frame survives a crash at every boundary of a run with two flights, in order, once", () =>
-  Effect.gen(function* () {
-    const measure = new DiskFaulty(1)
-    yield* live(measure, new Truth(), new Prng(1), 30, "measure")
-    expect(measure.operations).toBeGreaterThan(100)
-    expect(measure.mostSyncs).toBeGreaterThanOrEqual(2)
-    for (let boundary = 1; boundary <= measure.operations; boundary++) {
-      for (const kernelDies of [true, false]) {
-        const at = `crash at operation ${boundary}${kernelDies ? "" : " of the process only"}`
-        const disk = new DiskFaulty(1)
-        const truth = new Truth()
-        let survivor: DiskFaulty | undefined
-        disk.onOperation = () => {
-          if (disk.operations === boundary) survivor = survivorOf(disk, boundary, kernelDies)
+it.effect(
+  "every acknowledged WAL record survives a crash at every boundary of a run with two group commits, in order, once",
+  () =>
+    Effect.gen(function* () {
+      const measure = new DiskFaulty(1)
+      yield* live(measure, new Truth(), new Prng(1), 30, "measure")
+      expect(measure.operations).toBeGreaterThan(100)
+      expect(measure.mostSyncs).toBeGreaterThanOrEqual(2)
+      for (let boundary = 1; boundary <= measure.operations; boundary++) {
+        for (const kernelDies of [true, false]) {
+          const at = `crash at operation ${boundary}${kernelDies ? "" : " of the process only"}`
+          const disk = new DiskFaulty(1)
+          const truth = new Truth()
+          let survivor: DiskFaulty | undefined
+          disk.onOperation = () => {
+            if (disk.operations === boundary) survivor = survivorOf(disk, boundary, kernelDies)
+          }
+          yield* live(disk, truth, new Prng(1), 30, at)
+          if (survivor === undefined) continue
+          yield* live(survivor, truth, new Prng(2), 3, at)
+          yield* live(survivor.crash(boundary), truth, new Prng(3), 1, `${at}, and again`)
         }
-        yield* live(disk, truth, new Prng(1), 30, at)
-        if (survivor === undefined) continue
-        yield* live(survivor, truth, new Prng(2), 3, at)
-        yield* live(survivor.crash(boundary), truth, new Prng(3), 1, `${at}, and again`)
       }
-    }
-  })
+    })
 )
 
-it.effect("many lives with crashes anywhere, also while recovering, lose nothing and bring nothing back", () =>
+it.effect("many runs with crashes anywhere, even during recovery, lose nothing and resurrect nothing", () =>
   Effect.gen(function* () {
     for (let seed = 1; seed <= 60; seed++) {
       const random = new Prng(seed)

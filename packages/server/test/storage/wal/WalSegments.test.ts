@@ -25,4 +25,4 @@ it.effect("the files of a burst are kept for the next one, until a minute has be
   })
 )
 
-it.effect("but not on a disk with little room", () => Effect.map(afterBurst(6e6), (free) => expect(free()).toBe(3)))
+it.effect("but not on a disk with little space", () => Effect.map(afterBurst(6e6), (free) => expect(free()).toBe(3)))

@@ -32,7 +32,7 @@ const fillUp = Effect.fnUntraced(function* (node: WalNode) {
 const pass = (seconds: number) =>
   Effect.repeat(Effect.andThen(TestClock.adjust(250), turns(30)), { times: 4 * seconds - 1 })
 
-it.effect("a full disk that has room again is cleared, also if somebody insisted until then", () =>
+it.effect("a full disk is cleared once it has space again, even if a writer kept retrying until then", () =>
   Effect.gen(function* () {
     const disk = new DiskFaulty(1)
     disk.capacityBytes = SEGMENT_BYTES + 100
@@ -68,7 +68,7 @@ it.effect("a lack of file descriptors is reported as such", () =>
   })
 )
 
-it.effect("a log that is full because the settler has no file descriptors says so", () =>
+it.effect("a log that is full because the flusher has no file descriptors says so", () =>
   Effect.gen(function* () {
     const { node, problems } = yield* startWatched(new DiskFaulty(1), 3)
     node.wal.settling(Number.POSITIVE_INFINITY, 'The disk operation "open" failed on /data/topics/t-0/0.log: EMFILE.')
@@ -78,7 +78,7 @@ it.effect("a log that is full because the settler has no file descriptors says s
   })
 )
 
-it.effect("a crash loses nothing while a head that cannot grow gives way to a recycled segment", () =>
+it.effect("a crash loses nothing while a head segment that cannot grow is replaced by a recycled one", () =>
   Effect.gen(function* () {
     const disk = new DiskFaulty(1)
     disk.capacityBytes = 2.5 * SEGMENT_BYTES + 100
@@ -113,7 +113,7 @@ it.effect("a crash loses nothing while a head that cannot grow gives way to a re
   })
 )
 
-it.effect("segments that are deleted while the log runs are not recycled, and the log goes on", () =>
+it.effect("segments that are deleted while the log runs are not recycled, and the log continues", () =>
   Effect.gen(function* () {
     const disk = new DiskFaulty(1)
     const { node } = yield* startWatched(disk)
