@@ -24,7 +24,7 @@ const auditOf = (node: { readonly errors: ReadonlyArray<string> }) =>
     .filter(({ annotations }) => annotations?.log === "audit")
     .map(({ message }) => message)
 
-it("the log says who changed what and who wanted what he may not, and no secret", async () => {
+it("logs who changed what and who was denied, but no secrets", async () => {
   const config = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
   await using node = await openNode(config, "info")
   using peer = await Peer.connect(node.port)
@@ -53,12 +53,12 @@ it("the log says who changed what and who wanted what he may not, and no secret"
     "audit: User:ANONYMOUS from 127.0.0.1: CreateTopics orders: done",
     "audit: User:ANONYMOUS from 127.0.0.1: IncrementalAlterConfigs topic orders (retention.ms): done",
     "audit: User:ANONYMOUS from 127.0.0.1: AlterUserScramCredentials alice: done",
-    "audit: User:ANONYMOUS from 127.0.0.1 may not WRITE on TOPIC orders (Produce)"
+    "audit: User:ANONYMOUS from 127.0.0.1 was denied WRITE on TOPIC orders (Produce)"
   ])
   for (const secret of ["7654321", "salty-salt", "pass-word"]) expect(node.errors.join("\n")).not.toContain(secret)
 })
 
-it("has lines for automatic topics, reset offsets and markers, and does not call a validation done", async () => {
+it("logs auto-created topics, offset resets and markers, and does not log a validation as done", async () => {
   await using node = await openNode({ "audit.log.enable": "true" }, "info")
   using peer = await Peer.connect(node.port)
   await peer.call(CreateTopicsApi, 5, {
@@ -91,7 +91,7 @@ it("has lines for automatic topics, reset offsets and markers, and does not call
   )
 })
 
-it("describes a topic by its id, whatever name is beside it, and only to clients that may see it; names cannot start a line", async () => {
+it("authorizes a topic by its id, not by the name sent with it, and escapes line breaks in names", async () => {
   const config = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
   await using node = await openNode(config, "info")
   using peer = await Peer.connect(node.port)
@@ -115,11 +115,11 @@ it("describes a topic by its id, whatever name is beside it, and only to clients
     errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED
   })
   await describe({ name: "sal\naudit: forged\u2028" })
-  const escaped = "may not DESCRIBE on TOPIC sal\\u{a}audit: forged\\u{2028} (Metadata)"
+  const escaped = "was denied DESCRIBE on TOPIC sal\\u{a}audit: forged\\u{2028} (Metadata)"
   await vi.waitFor(() => expect(auditOf(node).at(-1)).toContain(escaped), IN_TIME)
 })
 
-it("audit.log.enable is a boolean in any case of letters", async () => {
+it("audit.log.enable is case-insensitive", async () => {
   await using node = await openNode({ "audit.log.enable": "TRUE" }, "info")
   using peer = await Peer.connect(node.port)
   await createTopic(peer, "orders")

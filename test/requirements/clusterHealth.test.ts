@@ -15,7 +15,7 @@ const admin = (node: number, path: string) =>
 const text = async (node: number, path: string) => (await admin(node, path)).text()
 
 it(
-  "names a node that is cut off, and the topic that rejects writes, in every health check",
+  "reports an isolated node, and the topic that rejects writes, in every health check",
   async () => {
     const created = await cluster.run("topic", "create", "strict", "--replication-factor", "3")
     expect(created.stderr).toBe("")
@@ -35,10 +35,10 @@ it(
         const { code, stdout } = await fromCutOff("cluster", "status")
         return `${code} ${stdout}`
       })
-      .toMatch(/^1 .*alive, controller.*fenced, no-controller.*Node 3, no-controller: .*strict-0 {2}rejects writes/s)
+      .toMatch(/^1 .*\bup, controller.*fenced, no-controller.*Node 3, no-controller: .*strict-0 {2}rejects writes/s)
     const doctor = await fromCutOff("doctor")
     expect(doctor.code).toBe(1)
-    expect(doctor.stdout).toMatch(/Node 3, no-controller: .*Topic strict has 1 partitions/s)
+    expect(doctor.stdout).toMatch(/Node 3, no-controller: .*Topic strict has 1 partition rejecting writes/s)
     expect(await text(3, "/metrics")).toContain('chronik_node_problems{node="3",kind="no-controller"} 1')
     await expect
       .poll(async () => (await text(1, "/metrics")) + (await text(2, "/metrics")))

@@ -1,8 +1,7 @@
 import { readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
 import { SCENES } from "../server/scenes/all.ts"
-import { BEGIN, EMPTY_DOCUMENT, END, placeTable } from "./Document.ts"
-import { isGood, renderResult, renderTable, tryMutation } from "./Harness.ts"
+import { isGood, renderResult, tryMutation } from "./Harness.ts"
 import { type Mutation, mutate, mutationProblems, ROOT } from "./Mutation.ts"
 import { SERVER_MUTATIONS } from "./mutations/server.ts"
 import { MUTATIONS } from "./mutations.ts"
@@ -21,17 +20,17 @@ const hasty: Mutation = {
 }
 
 describe("a mutation", () => {
-  it("is found in a child process, whose source alone is changed", async () => {
+  it("is detected in a child process, and changes only that process's source", async () => {
     const before = readFileSync(ROOT + hasty.file, "utf8")
     const result = await tryMutation(WORLD, hasty)
     expect(result).toMatchObject({ seenBy: "acknowledged values survive", unsound: false })
     expect(result.seeds).toBeLessThanOrEqual(hasty.seedsMax)
     expect(isGood(result)).toBe(true)
     expect(readFileSync(ROOT + hasty.file, "utf8")).toBe(before)
-    expect(renderTable([result])).toContain(`| ${result.seeds} | 40 | acknowledged values survive |`)
+    expect(renderResult(result)).toContain(`found by seed ${result.seeds} of 40: acknowledged values survive`)
   })
 
-  it("is named as an assertion where the machine itself sees it", async () => {
+  it("is reported as an assertion if the code's own assertion detects it", async () => {
     const impossible = {
       ...hasty,
       find: "const value = this.#next++",
@@ -39,10 +38,10 @@ describe("a mutation", () => {
     }
     const result = await tryMutation(WORLD, impossible)
     expect([result.seeds, result.seenBy]).toEqual([1, "assertion: a timer must come from this clock"])
-    expect(renderTable([result])).toContain("the machine itself: a timer must come from this clock")
+    expect(renderResult(result)).toContain("assertion: a timer must come from this clock")
   })
 
-  it("that changes nothing that matters is not found", async () => {
+  it("that is harmless is not detected", async () => {
     const result = await tryMutation(WORLD, { ...hasty, find: "#next = 1", replace: "#next = 2", seedsMax: 3 })
     expect([result.seeds, isGood(result)]).toEqual([undefined, false])
     expect(renderResult(result)).toContain("NOT FOUND in 3 seeds")
@@ -60,7 +59,7 @@ describe("a mutation", () => {
     expect([result.unsound, isGood(result)]).toEqual([true, false])
   })
 
-  it("whose file the world does not load is an error, not a miss", async () => {
+  it("in a file that the simulation does not load is an error, not a miss", async () => {
     const elsewhere = {
       ...hasty,
       file: "test/simulation/kernel/Kernel.test.ts",
@@ -80,20 +79,10 @@ describe("a mutation", () => {
 })
 
 describe("the list", () => {
-  it("fits the source as it is", () => expect(mutationProblems([...MUTATIONS, ...SERVER_MUTATIONS])).toEqual([]))
+  it("matches the current source", () => expect(mutationProblems([...MUTATIONS, ...SERVER_MUTATIONS])).toEqual([]))
 
-  it("names scenes that there are", () => {
+  it("names only scenarios that exist", () => {
     const named = SERVER_MUTATIONS.flatMap(({ scene }) => (scene === undefined ? [] : [scene]))
     expect(named.filter((scene) => !SCENES.some(({ name }) => name === scene))).toEqual([])
-  })
-})
-
-describe("the document", () => {
-  it("gets its table between the markers, again and again", () => {
-    const once = placeTable(`before\n${BEGIN}\nold\n${END}\nafter`, "| new |")
-    expect(once).toBe(`before\n${BEGIN}\n| new |\n${END}\nafter`)
-    expect(placeTable(once, "| new |")).toBe(once)
-    expect(placeTable(EMPTY_DOCUMENT, "t")).toContain(`${BEGIN}\nt\n${END}`)
-    expect(() => placeTable("no markers", "t")).toThrow("must hold")
   })
 })

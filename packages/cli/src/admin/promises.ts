@@ -112,7 +112,7 @@ const located = async (options: AdminOptions): Promise<AdminOptions> => {
   if ((options.key ?? variable("CHRONIK_ADMIN_KEY")) === undefined) return { ...options, address }
   throw new Failure(
     "InvalidInput",
-    `An admin token was given without an address while "cluster dev" is running, so the token was not sent. Give the address of the token's node, or omit the token to use the dev cluster at ${address}.`
+    `An admin key was given without an address while "cluster dev" is running, so the key was not sent. Give the address of the key's node, or omit the key to use the dev cluster at ${address}.`
   )
 }
 
@@ -207,7 +207,8 @@ async function* stream(options: AdminOptions, tag: string, asked: object): Async
       const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n")
       rest = lines.pop()!
       for (const line of lines) {
-        if (line === "") continue
+        // Older nodes send the line `null` for a stream without items.
+        if (line === "" || line === "null") continue
         const value = JSON.parse(line) as { readonly failed?: Told }
         if (typeof value.failed === "object") throw failureOf(value.failed)
         yield value
